@@ -142,7 +142,7 @@ func reply(s *keyspace.Space, now int64, seed uint64, args [][]byte) []byte {
 // without arguments, and one that searches for its keys, touches all keys.
 func (p *duePair) touchesDue(args [][]byte) bool {
 	c, err := table().Find(args, feature.Newest)
-	if len(args) == 1 || err == nil && c.Gathers || strings.EqualFold(string(args[0]), "SCAN") || strings.EqualFold(string(args[0]), "KEYS") {
+	if len(args) == 1 || err == nil && c.Reach == spec.AllGroups || strings.EqualFold(string(args[0]), "SCAN") || strings.EqualFold(string(args[0]), "KEYS") {
 		return p.keeps.Stats(0, p.now).Due > 0
 	}
 	before := p.keeps.View(0, keyspace.Instant{Logged: 1, Now: 1}) // before anything expired

@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// A Part is one group's share of the result of a command that is declared Gathers.
+// A Part is one group's share of the result of a command whose reach is spec.AllGroups.
 type Part struct {
 	Slots []shard.Range // that it covers
 	Data  []byte

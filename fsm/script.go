@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard/global"
 	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
 )
 
 // ErrNoScript is the reply to an EVALSHA whose script is not cached.
@@ -101,7 +102,7 @@ func (a *applier) callScript(c *dispatch.Command, db int, cmd *entry.Command, w 
 
 // changesCommon reports whether c changes state that this group shares with others.
 func (a *applier) changesCommon(c *dispatch.Command) bool {
-	return a.system.Shards().Sharded() && guard.RunsAtHome(c.Spec())
+	return a.system.Shards().Sharded() && c.Reach == spec.HomeGroup
 }
 
 // trackScripts makes the script cache and the function libraries part of the unit, until the caller

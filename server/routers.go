@@ -6,12 +6,24 @@ import (
 
 	"github.com/raftkv/raftkv/server/internal/listener"
 	"github.com/raftkv/raftkv/server/internal/router"
+	"github.com/raftkv/raftkv/server/internal/shard/gather"
+	"github.com/raftkv/raftkv/server/internal/shard/span"
 	"github.com/raftkv/raftkv/server/internal/tunnel"
+	"github.com/raftkv/raftkv/server/session"
 )
 
 // routedPerClient limits the routed sessions of a node to this multiple of maxclients. A node may serve the clients of
 // all nodes of the other groups.
 const routedPerClient = 16
+
+// newSpanner returns what runs the commands that span groups. From now on it answers the queries of other groups.
+func newSpanner(sh *session.Shared) *span.Runner {
+	r := &span.Runner{Machine: sh.Machine, Home: sh.Home, Tracking: sh.Tracking, Groups: sh.Groups, Aborted: sh.Aborted}
+	if sh.Groups != nil {
+		r.Gatherer = gather.New(sh.Machine, sh.Replicator, sh.Groups)
+	}
+	return r
+}
 
 // serveRouters serves the connections of routers until Shutdown. Their commands pass through redcon like any others.
 func (s *Server) serveRouters() {

@@ -187,6 +187,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 		s.shared.SentinelGuest = s.shared.Users.SentinelGuest(o.SentinelPass)
 	}
 	s.shared.Init(rep)
+	s.shared.Spanner = newSpanner(s.shared)
 	classes, _ := fsm.ParseClasses(o.Settings.Notify) // invalid letters disable notifications
 	m.OnNotifications(classes, s.shared.Notify.Enqueue)
 	s.commands.Search = s.startSearch(&o, rep)

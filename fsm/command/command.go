@@ -76,7 +76,7 @@ type Command struct {
 	// Prefixes, if set, returns the key prefixes of the search indexes that a call concerns, and
 	// the access to them that it needs. Apply checks them, because they depend on the state.
 	Prefixes func(*keyspace.View, Args) ([]string, permission.Access)
-	// Query is set for a Read command that finds its keys by their contents. Complete derives Gathers and
+	// Query is set for a Read command that finds its keys by their contents. Complete derives Reach and
 	// ChecksPrefixes from it.
 	Query *Query
 	// DropsDocuments, if set, reports whether a call that has succeeded began to delete the documents of the index
@@ -172,8 +172,8 @@ func (c *Command) Complete() {
 	default:
 		c.Kind = spec.Session
 	}
-	if c.Query != nil {
-		c.Gathers, c.ChecksPrefixes = true, true
+	if c.DeriveReach(); c.Query != nil {
+		c.Reach, c.ChecksPrefixes = spec.AllGroups, true
 	}
 	if c.Repeats != nil {
 		c.Write = c.limitRepeats()

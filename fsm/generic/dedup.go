@@ -47,7 +47,7 @@ var declOnce = command.Command{
 
 var declSession = command.Command{
 	Command: spec.Command{
-		Name: NameSession, Syntax: "[EX seconds | PX milliseconds | CLOSE session]",
+		Name: NameSession, Syntax: "[EX seconds | PX milliseconds | CLOSE session]", Reach: spec.HomeGroup,
 		Group: spec.RaftGroup, Flags: spec.NoScript | spec.NoMulti,
 		Since: "7.2.0", Cost: "O(1)",
 		Summary: "Opens a session for RAFT.ONCE and returns its id, or closes one.",

@@ -19,7 +19,7 @@ func functionCommands() []command.Command {
 
 var declFCall = command.Command{
 	Command: spec.Command{
-		Name: "FCALL", Syntax: "function numkeys [key [key ...]] [arg [arg ...]]",
+		Name: "FCALL", Syntax: "function numkeys [key [key ...]] [arg [arg ...]]", Runs: spec.ByFunction,
 		Group: spec.Scripting, Keys: scriptKeys(spec.RW|spec.Access|spec.Update, evalKeyNotes), Flags: scriptFlags, Unmarked: true,
 		Since: "7.0.0", Cost: "Depends on the function.",
 		Summary: "Runs a library function atomically.",
@@ -34,7 +34,7 @@ var declFCall = command.Command{
 
 var declFCallRO = command.Command{
 	Command: spec.Command{
-		Name: "FCALL_RO", Syntax: "function numkeys [key [key ...]] [arg [arg ...]]",
+		Name: "FCALL_RO", Syntax: "function numkeys [key [key ...]] [arg [arg ...]]", Runs: spec.ByFunction,
 		Group: spec.Scripting, Keys: scriptKeys(spec.RO|spec.Access, evalROKeyNotes), Flags: scriptFlags,
 		Since: "7.0.0", Cost: "Depends on the function.",
 		Summary: "Runs a read-only library function.",
@@ -83,7 +83,7 @@ var toAllShards = []string{"request_policy:all_shards", "response_policy:all_suc
 
 var declFunctionDelete = command.Command{
 	Command: spec.Command{
-		Name: "DELETE", Syntax: "library-name",
+		Name: "DELETE", Syntax: "library-name", Reach: spec.HomeGroup,
 		Group: spec.Scripting, Flags: spec.NoScript, Tips: toAllShards,
 		Since: "7.0.0", Cost: "O(N) with N the number of functions.",
 		Summary: "Deletes a library and its functions.",
@@ -114,7 +114,7 @@ var declFunctionDump = command.Command{
 
 var declFunctionFlush = command.Command{
 	Command: spec.Command{
-		Name: "FLUSH", Syntax: "[ASYNC | SYNC]",
+		Name: "FLUSH", Syntax: "[ASYNC | SYNC]", Reach: spec.HomeGroup,
 		Group: spec.Scripting, Flags: spec.NoScript, Tips: toAllShards,
 		Since: "7.0.0", Cost: "O(1)",
 		Summary: "Deletes all libraries.",
@@ -239,7 +239,7 @@ func writeLibrary(w *resp.Writer, l *script.Library, code bool) {
 
 var declFunctionLoad = command.Command{
 	Command: spec.Command{
-		Name: "LOAD", Syntax: "[REPLACE] function-code",
+		Name: "LOAD", Syntax: "[REPLACE] function-code", Reach: spec.HomeGroup,
 		Group: spec.Scripting, Flags: spec.NoScript | spec.DenyOOM, Tips: toAllShards,
 		Since: "7.0.0", Cost: "O(N) with N the length of the code.",
 		Summary: "Keeps a library of functions.",
@@ -270,7 +270,7 @@ const (
 
 var declFunctionRestore = command.Command{
 	Command: spec.Command{
-		Name: "RESTORE", Syntax: "serialized-value [FLUSH | APPEND | REPLACE]",
+		Name: "RESTORE", Syntax: "serialized-value [FLUSH | APPEND | REPLACE]", Reach: spec.HomeGroup,
 		Group: spec.Scripting, Flags: spec.NoScript | spec.DenyOOM, Tips: toAllShards,
 		Since: "7.0.0", Cost: "O(N) with N the length of the libraries.",
 		Summary: "Loads the libraries in the reply of a FUNCTION DUMP, also of Redis.",

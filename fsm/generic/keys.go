@@ -92,7 +92,7 @@ func cmdCopy(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 
 var declDel = command.Command{
 	Command: spec.Command{
-		Name: "DEL", Syntax: "key [key ...]", SplitsBySlot: true,
+		Name: "DEL", Syntax: "key [key ...]", Reach: spec.ManySlots,
 		Group: spec.Generic, Keys: spec.AllKeys(spec.RM | spec.Delete),
 		Tips:  []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 		Since: "1.0.0", Cost: "O(N) with N the number of keys",
@@ -117,7 +117,7 @@ func cmdDel(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 
 var declExists = command.Command{
 	Command: spec.Command{
-		Name: "EXISTS", Syntax: "key [key ...]", SplitsBySlot: true,
+		Name: "EXISTS", Syntax: "key [key ...]", Reach: spec.ManySlots,
 		Group: spec.Generic, Keys: spec.AllKeys(spec.RO), Flags: spec.Fast,
 		Tips:  []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 		Since: "1.0.0", Cost: "O(N) with N the number of keys",
@@ -237,7 +237,7 @@ func cmdRenameNX(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 
 var declTouch = command.Command{
 	Command: spec.Command{
-		Name: "TOUCH", Syntax: "key [key ...]", SplitsBySlot: true,
+		Name: "TOUCH", Syntax: "key [key ...]", Reach: spec.ManySlots,
 		Group: spec.Generic, Keys: spec.AllKeys(spec.RO), Flags: spec.Fast,
 		Tips:  []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 		Since: "3.2.1", Cost: "O(N) with N the number of keys",
@@ -267,7 +267,7 @@ func cmdType(v *keyspace.View, args command.Args, w *resp.Writer) error {
 
 var declUnlink = command.Command{
 	Command: spec.Command{
-		Name: "UNLINK", Syntax: "key [key ...]", SplitsBySlot: true,
+		Name: "UNLINK", Syntax: "key [key ...]", Reach: spec.ManySlots,
 		Group: spec.Generic, Keys: spec.AllKeys(spec.RM | spec.Delete), Flags: spec.Fast,
 		Tips:  []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 		Since: "4.0.0", Cost: "O(N) with N the number of keys",

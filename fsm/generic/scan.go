@@ -12,8 +12,8 @@ import (
 var declKeys = command.Command{
 	Command: spec.Command{
 		Name: "KEYS", Syntax: "pattern",
-		ListsKeys: true,
-		Group:     spec.Generic, Categories: spec.CatDangerous,
+		Reach: spec.ListsKeys,
+		Group: spec.Generic, Categories: spec.CatDangerous,
 		Tips:  []string{"request_policy:all_shards", "nondeterministic_output_order"},
 		Since: "1.0.0", Cost: "O(N) with N the number of keys in the database",
 		Summary: "Returns all keys that match a pattern. Use SCAN to iterate incrementally.",
@@ -38,7 +38,7 @@ func cmdKeys(v *keyspace.View, args command.Args, w *resp.Writer) error {
 
 var declRandomKey = command.Command{
 	Command: spec.Command{
-		Name: "RANDOMKEY", Group: spec.Generic,
+		Name: "RANDOMKEY", Group: spec.Generic, Reach: spec.SamplesKeys,
 		Tips:  []string{"request_policy:all_shards", "nondeterministic_output"},
 		Since: "1.0.0", Cost: "O(log N) with N the number of keys in the database",
 		Summary: "Returns a random key.",
@@ -59,10 +59,10 @@ func cmdRandomKey(v *keyspace.View, _ command.Args, w *resp.Writer) error {
 var declScan = command.Command{
 	Command: spec.Command{
 		Name: "SCAN", Syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]",
-		ListsKeys: true,
-		Group:     spec.Generic,
-		Tips:      []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
-		Since:     "2.8.0", Cost: "O(log N + COUNT) for every call with N the number of keys in the database",
+		Reach: spec.ScansKeys,
+		Group: spec.Generic,
+		Tips:  []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
+		Since: "2.8.0", Cost: "O(log N + COUNT) for every call with N the number of keys in the database",
 		Summary: "Iterates over the keys of a database.",
 	},
 	Read:        cmdScan,

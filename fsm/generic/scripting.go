@@ -27,7 +27,7 @@ const scriptFlags = spec.NoScript | spec.Stale | spec.SkipMonitor | spec.NoManda
 
 var declEval = command.Command{
 	Command: spec.Command{
-		Name: "EVAL", Syntax: "script numkeys [key [key ...]] [arg [arg ...]]",
+		Name: "EVAL", Syntax: "script numkeys [key [key ...]] [arg [arg ...]]", Runs: spec.BySource,
 		Group: spec.Scripting, Keys: scriptKeys(spec.RW|spec.Access|spec.Update, evalKeyNotes), Flags: scriptFlags, Unmarked: true,
 		Since: "2.6.0", Cost: "Depends on the script.",
 		Summary: "Runs a Lua script atomically.",
@@ -39,7 +39,7 @@ var declEval = command.Command{
 
 var declEvalRO = command.Command{
 	Command: spec.Command{
-		Name: "EVAL_RO", Syntax: "script numkeys [key [key ...]] [arg [arg ...]]",
+		Name: "EVAL_RO", Syntax: "script numkeys [key [key ...]] [arg [arg ...]]", Runs: spec.BySource,
 		Group: spec.Scripting, Keys: scriptKeys(spec.RO|spec.Access, evalROKeyNotes), Flags: scriptFlags,
 		Since: "7.0.0", Cost: "Depends on the script.",
 		Summary: "Runs a read-only Lua script.",
@@ -51,7 +51,7 @@ var declEvalRO = command.Command{
 
 var declEvalSHA = command.Command{
 	Command: spec.Command{
-		Name: "EVALSHA", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]",
+		Name: "EVALSHA", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]", Runs: spec.BySHA,
 		Group: spec.Scripting, Keys: scriptKeys(spec.RW|spec.Access|spec.Update, ""), Flags: scriptFlags, Unmarked: true,
 		Since: "2.6.0", Cost: "Depends on the script.",
 		Summary: "Runs a cached script by its SHA-1 digest.",
@@ -63,7 +63,7 @@ var declEvalSHA = command.Command{
 
 var declEvalSHARO = command.Command{
 	Command: spec.Command{
-		Name: "EVALSHA_RO", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]",
+		Name: "EVALSHA_RO", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]", Runs: spec.BySHA,
 		Group: spec.Scripting, Keys: scriptKeys(spec.RO|spec.Access, ""), Flags: scriptFlags,
 		Since: "7.0.0", Cost: "Depends on the script.",
 		Summary: "Runs a cached read-only script by its SHA-1 digest.",
@@ -149,7 +149,7 @@ var declScriptExists = command.Command{
 
 var declScriptFlush = command.Command{
 	Command: spec.Command{
-		Name: "FLUSH", Syntax: "[ASYNC | SYNC]",
+		Name: "FLUSH", Syntax: "[ASYNC | SYNC]", Reach: spec.HomeGroup,
 		Group: spec.Scripting, Flags: spec.NoScript, Unmarked: true,
 		Tips:  []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 		Since: "2.6.0", Cost: "O(N) with N the number of known scripts.",
@@ -195,7 +195,7 @@ var declScriptKill = command.Command{
 
 var declScriptLoad = command.Command{
 	Command: spec.Command{
-		Name: "LOAD", Syntax: "script",
+		Name: "LOAD", Syntax: "script", Reach: spec.HomeGroup,
 		Group: spec.Scripting, Flags: spec.NoScript | spec.Stale, Unmarked: true,
 		Tips:  []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 		Since: "2.6.0", Cost: "O(N) with N the length of the script.",

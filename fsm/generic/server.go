@@ -18,9 +18,9 @@ func serverCommands() []command.Command {
 var declDBSize = command.Command{
 	Command: spec.Command{
 		Name: "DBSIZE", Differs: true, Group: spec.Server, Flags: spec.Fast, Categories: spec.CatKeyspace,
-		CountsKeys: true,
-		Tips:       []string{"request_policy:all_shards", "response_policy:agg_sum"},
-		Since:      "1.0.0", Cost: "O(log N) with N the number of keys that expire",
+		Reach: spec.CountsKeys,
+		Tips:  []string{"request_policy:all_shards", "response_policy:agg_sum"},
+		Since: "1.0.0", Cost: "O(log N) with N the number of keys that expire",
 		Summary: "Counts the keys of the database.",
 	},
 	Read: func(v *keyspace.View, _ command.Args, w *resp.Writer) error {
@@ -31,7 +31,7 @@ var declDBSize = command.Command{
 
 var declFlushAll = command.Command{
 	Command: spec.Command{
-		Name: "FLUSHALL", Syntax: "[ASYNC | SYNC]",
+		Name: "FLUSHALL", Syntax: "[ASYNC | SYNC]", Reach: spec.FlushesKeys,
 		Group: spec.Server, Categories: spec.CatKeyspace | spec.CatDangerous,
 		Tips:  []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 		Since: "1.0.0", Cost: "O(1)",
@@ -50,7 +50,7 @@ var declFlushAll = command.Command{
 
 var declFlushDB = command.Command{
 	Command: spec.Command{
-		Name: "FLUSHDB", Syntax: "[ASYNC | SYNC]",
+		Name: "FLUSHDB", Syntax: "[ASYNC | SYNC]", Reach: spec.FlushesKeys,
 		Group: spec.Server, Categories: spec.CatKeyspace | spec.CatDangerous,
 		Tips:  []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 		Since: "1.0.0", Cost: "O(1)",

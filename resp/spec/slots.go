@@ -15,7 +15,7 @@ type Scope struct {
 	Flushes bool // it includes FLUSHALL or FLUSHDB
 }
 
-// ErrGathersInUnit refuses a command that is declared Gathers in a script or transaction, which runs in one group.
+// ErrGathersInUnit refuses a command whose reach is AllGroups in a script or transaction, which runs in one group.
 const ErrGathersInUnit resp.Error = "ERR Can not run multi sharded command inside a multi exec, lua, or when blocking is not allowed"
 
 // AddKey extends s by a key.
@@ -74,7 +74,7 @@ func (s *Scope) CheckScriptCall(c *Command, args [][]byte) error {
 		return resp.ErrScriptFlush
 	case c.DefinesIndex():
 		return resp.ErrScriptIndex
-	case c.Gathers:
+	case c.Reach == AllGroups:
 		return ErrGathersInUnit
 	case used.Keyed && !s.Keyed:
 		return resp.ErrScriptNoSlot
@@ -94,7 +94,7 @@ func (c *Command) HasOneKey() bool {
 }
 
 // IsFlush reports whether c is FLUSHALL or FLUSHDB.
-func (c *Command) IsFlush() bool { return c.Name == "FLUSHALL" || c.Name == "FLUSHDB" }
+func (c *Command) IsFlush() bool { return c.Reach == FlushesKeys }
 
 // DefinesIndex reports whether c changes the definitions of search indexes. The search module's other writes
 // change suggestion dictionaries, which are ordinary keys.

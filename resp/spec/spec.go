@@ -38,9 +38,10 @@ type Command struct {
 	// SplitsByKey marks a write command whose arguments are groups of Keys[0].Step words, each starting with a key.
 	// One call per group has the same effect, so an import into several groups may split the command.
 	SplitsByKey bool
-	// SplitsBySlot marks a command that cross-slot split turns into one call per slot. Its keys start at the first
-	// argument, and the replies of the calls are all OK, are integers to add, or are arrays with one element per key.
-	SplitsBySlot bool
+	// Reach is the part of a sharded cluster that the command concerns.
+	Reach Reach
+	// Runs is set for a command that runs a script.
+	Runs ScriptRef
 	// NoGroupCategory omits the ACL category implied by Group, as Redis does for a few commands.
 	NoGroupCategory bool
 	// Unmarked omits the "write" and "readonly" flags regardless of Kind. It is for scripts, whose
@@ -55,14 +56,8 @@ type Command struct {
 	// ChecksPrefixes marks a data command whose user's permissions must reach the state machine,
 	// which may check them against stored key prefixes, or against the keys that it finds.
 	ChecksPrefixes bool
-	// Gathers marks a read that finds its keys by their contents. With several groups, the client's node combines
-	// the results of all.
-	Gathers bool
 	// ModuleFrom is the cluster version that introduced the command's module, if it came after the first modules.
 	ModuleFrom uint64
-	// ListsKeys and CountsKeys mark a command that covers a group's whole keyspace. A cluster client
-	// sends it to every group in turn, so slots must not move meanwhile.
-	ListsKeys, CountsKeys bool
 	// AwaitsFirstKey marks a blocking command that does not wait for its other keys.
 	AwaitsFirstKey bool
 	// EndsOnDeletion marks a blocking command whose wait ends when one of its keys is deleted.

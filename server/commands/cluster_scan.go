@@ -68,7 +68,7 @@ func cmdClusterScan(s caller, args [][]byte, w *resp.Writer) error {
 	if err := s.Authorize(s.shared.Catalog.Find(scan), scan); err != nil {
 		return err
 	}
-	if err := s.AwaitSlot(s.Context(), c.slots.First); err != nil {
+	if _, err := s.AwaitSlot(s.Context(), c.slots.First, false); err != nil {
 		return err
 	}
 	return c.read(s, w)

@@ -20,6 +20,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/clusterwide"
 	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/internal/shard/span"
 	"github.com/raftkv/raftkv/server/observe/stats"
 	"github.com/raftkv/raftkv/server/session"
 )
@@ -450,7 +451,7 @@ func (r *infoReport) cluster() {
 	for _, name := range slices.Sorted(maps.Keys(calls)) {
 		r.field("crossslotstat_"+name, fmt.Sprint("calls=", calls[name]))
 		total += calls[name]
-		if decl, ok := r.shared.Catalog.ByName([]byte(name)); ok && decl.SplitsBySlot {
+		if decl, ok := r.shared.Catalog.ByName([]byte(name)); ok && decl.Reach == spec.ManySlots {
 			split += calls[name]
 		}
 	}
@@ -461,7 +462,7 @@ func (r *infoReport) cluster() {
 // loadDatabases loads the statistics of the keys that the client sees, and reports whether they are complete.
 func (r *infoReport) loadDatabases() bool {
 	var err error
-	if r.databases, err = r.AllDatabases(); !errors.Is(err, session.ErrOneGroup) {
+	if r.databases, err = span.Databases(r.Session); !errors.Is(err, span.ErrOneGroup) {
 		return err == nil
 	}
 	r.databases = r.dataStats().Databases

@@ -1,12 +1,11 @@
 package session
 
 import (
-	"github.com/raftkv/raftkv/fsm/shard"
-	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/catalog"
+	"github.com/raftkv/raftkv/server/internal/route"
 )
 
 // This file implements the session's side of a chain: the part of a batch that begins with a blocking command, and runs only
@@ -24,12 +23,12 @@ type chainWindow struct {
 // addChained adds a blocking command to the batch without blocking, and reports whether it could.
 func (s *Session) addChained(args [][]byte, decl *spec.Command) bool {
 	w := &s.chains
-	if int(w.stop) == s.index+1 || s.routed != nil && !s.routed.caller.NoWait || s.wrapped || s.replyMode == ReplySkip || s.Caching() {
+	if int(w.stop) == s.index+1 || s.routed != nil && !s.routed.NoWait() || s.wrapped || s.replyMode == ReplySkip || s.Caching() {
 		return false
 	}
 	last := s.index == len(s.frames)-1
-	slot, routed := s.routedSlot(decl, args)
-	if routed && !s.batch.CanRouteChain(args, last) || !routed && (!s.runsHere(decl, args) || !s.batch.CanChain(args, decl, last)) {
+	slot, routed, ok := s.soleLog(decl, args)
+	if !ok || routed && !s.batch.CanRouteChain(args, last) || !routed && !s.batch.CanChain(args, decl, last) {
 		return false
 	}
 	if w.limit > 0 && w.used == w.limit {
@@ -92,40 +91,24 @@ func (s *Session) canFollow(f *request.Frame) bool {
 
 // runsWithChain reports whether a data command goes to the same log as the batch's chain.
 func (s *Session) runsWithChain(decl *spec.Command, args [][]byte) bool {
-	want, routed := s.batch.RoutedChain()
-	if !routed {
-		return s.runsHere(decl, args)
-	}
-	slot, routed := s.routedSlot(decl, args)
-	return routed && slot == want
+	slot, routed, ok := s.soleLog(decl, args)
+	chainSlot, chainRouted := s.batch.RoutedChain()
+	return ok && routed == chainRouted && (!routed || slot == chainSlot)
 }
 
-// runsHere reports whether a data command involves only this group's log.
-func (s *Session) runsHere(decl *spec.Command, args [][]byte) bool {
+// soleLog reports whether a data command involves only one group's log. If that is another group, to which the router
+// sends the command, soleLog also returns the command's slot.
+func (s *Session) soleLog(decl *spec.Command, args [][]byte) (slot int, routed, ok bool) {
+	if decl.Prepared || decl.Reach == spec.HomeGroup || decl.Reach == spec.AllGroups || !s.shared.Users.CaughtUp() {
+		return 0, false, false
+	}
 	if !s.ChecksSlots() {
-		return s.needsOneLog(decl)
+		return 0, false, true
 	}
-	slot, ok := s.soleSlot(decl, args)
-	return ok && s.ShardState().Settled(slot)
-}
-
-// routedSlot returns the slot of a data command that involves only the log of another group, to which the router sends it.
-func (s *Session) routedSlot(decl *spec.Command, args [][]byte) (slot int, ok bool) {
-	if !s.routesKeys() {
-		return 0, false
+	c, view := route.NewCommand(decl, args), s.SlotView()
+	if !c.Keyed || c.CrossSlot != nil || catalog.RunsScript(decl) { // a script may have to be fetched from another group first
+		return 0, false, false
 	}
-	slot, ok = s.soleSlot(decl, args)
-	return slot, ok && s.ShardState().Access(slot) == shard.Foreign
-}
-
-// soleSlot returns the slot of a data command that involves only the log of that slot's group. A script may have to be fetched
-// from another group first.
-func (s *Session) soleSlot(decl *spec.Command, args [][]byte) (slot int, ok bool) {
-	var scope spec.Scope
-	ok = s.needsOneLog(decl) && !catalog.RunsScript(decl) && scope.Add(decl, args) == nil && scope.Keyed
-	return scope.Slot, ok
-}
-
-func (s *Session) needsOneLog(decl *spec.Command) bool {
-	return !decl.Prepared && !decl.Gathers && !guard.RunsAtHome(decl) && s.shared.Users.CaughtUp()
+	placement, _ := route.Place(&c, &view)
+	return c.Slot, placement == route.RouteToGroup, placement == route.RouteToGroup || view.Shards.Settled(c.Slot)
 }

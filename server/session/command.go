@@ -96,8 +96,10 @@ func newCommandTable(all []Command, data []spec.Command) *commandTable {
 	decl := func(c *Command) *spec.Command { return &c.Command }
 	for i := range all {
 		c := &all[i]
+		c.DeriveReach()
 		for j := range c.Sub {
 			c.Sub[j].Container = c.Name
+			c.Sub[j].DeriveReach()
 			c.Subcommands = append(c.Subcommands, c.Sub[j].Command)
 		}
 		if len(c.Sub) > 0 {

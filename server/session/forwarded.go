@@ -91,7 +91,7 @@ func (sh *Shared) RunTrusted(ctx context.Context, args [][]byte, address, user s
 func (s *Session) capture(ctx context.Context, run func()) (reply []byte, err error) {
 	s.ctx = ctx
 	s.batch.Failure, s.batch.Refusal = nil, nil
-	s.batch.NewPipeline()
+	s.batch.Gate.Reset()
 	s.out.Replies.Reset(s.Proto())
 	defer func() {
 		s.ctx = s.shared.Aborted

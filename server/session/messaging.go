@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/internal/notify"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
 	"github.com/raftkv/raftkv/server/internal/tracking"
 )
@@ -32,20 +33,24 @@ func (s *Session) Subscribe(k pubsub.Kind, name []byte) {
 		s.subscriber.AllGroups.Store(true)
 	}
 	s.shared.PubSub.Subscribe(&s.subscriber, k, name)
-	s.followMessages(k, name)
+	s.unconfirmed = true // see confirmSubscriptions
+	s.needsFeeds = s.needsFeeds || s.IsPlain() && (k == pubsub.Shard || notify.MayMatch(k, string(name)))
 	s.recheckSubscription(k, name)
 	s.recheckMessages()
 }
 
 // AwaitSubscribed waits until the client's new subscriptions will receive everything published
 // after the reply. Inside EXEC it does not wait; see confirmSubscriptions.
-func (s *Session) AwaitSubscribed(k pubsub.Kind) {
-	ctx, cancel := context.WithCancel(s.ctx)
-	defer cancel()
-	if s.executing {
-		cancel()
+func (s *Session) AwaitSubscribed(k pubsub.Kind) { s.shared.Replicator.Listen(s.startContext(), k) }
+
+// startContext returns the context in which the client waits for its messages to start. EXEC must not wait.
+func (s *Session) startContext() context.Context {
+	if !s.executing {
+		return s.ctx
 	}
-	s.shared.Replicator.Listen(ctx, k)
+	ctx, cancel := context.WithCancel(s.ctx)
+	cancel()
+	return ctx
 }
 
 // syncSubscriptions waits until the leader knows of the pipeline's changes to the client's
@@ -133,4 +138,10 @@ func (s *Session) FlushOutput() error {
 		s.bufferNotifications()
 	}
 	return s.out.Flush()
+}
+
+// SendNow is like FlushOutput, while a session command is writing its reply.
+func (s *Session) SendNow() {
+	s.flushed = true
+	_ = s.FlushOutput() // a write error ends the session at the end of the pipeline
 }

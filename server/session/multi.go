@@ -2,6 +2,7 @@ package session
 
 import (
 	"cmp"
+	"context"
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -9,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/admission"
 	"github.com/raftkv/raftkv/server/internal/pipeline"
 	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/internal/router"
 	"github.com/raftkv/raftkv/server/users"
 )
 
@@ -83,7 +85,8 @@ func (s *Session) Watch(args [][]byte) error {
 		return resp.ErrWatchInMulti
 	}
 	keys := args[1:]
-	versions, err := s.versions(keys)
+	decl := s.shared.Catalog.Find(args)
+	versions, err := s.versions(decl, keys)
 	if err != nil {
 		return err
 	}
@@ -91,20 +94,24 @@ func (s *Session) Watch(args [][]byte) error {
 	s.WatchedKeys.Store(int32(len(s.watches.keys)))
 	s.member.Invalidate()
 	if run := s.shared.KeyCosts.Active(); run != nil {
-		run.Record(s.shared.Catalog.Find(args), args, 0, len("+OK\r\n"))
+		run.Record(decl, args, 0, len("+OK\r\n"))
 	}
 	return nil
 }
 
-func (s *Session) versions(keys [][]byte) ([]uint64, error) {
-	switch err := s.batch.SyncKeys(keys); {
-	case err == nil:
-		return s.shared.Machine.Versions(s.db(), keys), nil
-	case pipeline.IsMoved(err) && s.Routes():
-		return s.watchElsewhere(keys)
-	default:
+func (s *Session) versions(decl *spec.Command, keys [][]byte) (versions []uint64, err error) {
+	routed, err := s.batch.SyncKeys(decl, keys)
+	if err != nil {
 		return nil, err
 	}
+	if !routed {
+		return s.shared.Machine.Versions(s.db(), keys), nil
+	}
+	err = s.batch.UseRouter(keys[0], func(ctx context.Context, c *router.Client, caller router.Caller) error {
+		versions, err = c.Watch(ctx, caller, keys)
+		return err
+	})
+	return versions, err
 }
 
 // Unwatch forgets the watched keys.
@@ -177,9 +184,7 @@ func (s *Session) checkQueueable(args [][]byte, decl *spec.Command, cmd *Command
 	if cmd != nil && decl.Name != "SPUBLISH" {
 		return nil
 	}
-	if err := s.batch.CheckQueued(decl, args); s.batch.Passes(err) {
-		return nil
-	} else if err != nil || cmd != nil {
+	if here, err := s.batch.Gate.Check(decl, args); !here || cmd != nil {
 		return err
 	}
 	if leader, ok := s.RedirectTarget(decl, args); ok {

@@ -1,9 +1,15 @@
 package session
 
 import (
+	"context"
+
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/internal/pipeline"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
+	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/internal/router"
 )
 
 // NewMessage returns the message of a PUBLISH or SPUBLISH command.
@@ -32,18 +38,23 @@ func (s *Session) addPublication(cmd *Command, args [][]byte) {
 // trip to the leader for each.
 func (s *Session) SendMessages(ps []pipeline.Publication) {
 	for len(ps) > 0 {
-		first, n := &ps[0], 1
-		if first.Err == nil {
-			first.Err = s.awaitChannel(&first.Message)
+		first, n, placement := &ps[0], 1, route.Read
+		if first.Err == nil && first.Shard {
+			placement, first.Err = s.placeChannel(first.Channel)
 		}
 		switch {
-		case first.Err == nil:
+		case first.Err != nil:
+		case placement == route.RouteToGroup:
+			first.Err = s.batch.UseRouter(first.Channel, func(ctx context.Context, c *router.Client, caller router.Caller) (err error) {
+				first.Receivers, err = c.Publish(ctx, caller, first.Args)
+				return err
+			})
+			first.Receivers += s.shared.PubSub.Subscribers(pubsub.Shard, first.Channel)
+		default:
 			for n < len(ps) && s.sharesSequencer(first, &ps[n]) {
 				n++
 			}
 			s.broadcast(ps[:n])
-		case pipeline.IsMoved(first.Err) && s.Routes():
-			first.Receivers, first.Err = s.publishElsewhere(first.Args)
 		}
 		ps = ps[n:]
 	}
@@ -51,7 +62,7 @@ func (s *Session) SendMessages(ps []pipeline.Publication) {
 
 // sharesSequencer reports whether next can be sent together with first, whose channel this group serves.
 func (s *Session) sharesSequencer(first, next *pipeline.Publication) bool {
-	return next.Err == nil && next.Shard == first.Shard && (!next.Shard || s.servesShardChannel(next.Channel))
+	return next.Err == nil && next.Shard == first.Shard && (!next.Shard || s.ShardState().Access(resp.Slot(next.Channel)) == shard.Served)
 }
 
 func (s *Session) broadcast(ps []pipeline.Publication) {

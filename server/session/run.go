@@ -28,7 +28,7 @@ func (s *Session) add(args [][]byte, decl *spec.Command) bool {
 func (s *Session) addBlocking(args [][]byte, decl *spec.Command) {
 	ms, blocks := s.shared.Machine.BlockTimeout(args)
 	if s.routed != nil {
-		ms, blocks = s.routed.blockTimeout(ms, blocks)
+		ms, blocks = s.routed.BlockTimeout(ms, blocks)
 	}
 	if !blocks {
 		s.add(args, decl)
@@ -40,7 +40,7 @@ func (s *Session) addBlocking(args [][]byte, decl *spec.Command) {
 	if s.batch.Flush(); s.batch.Stopped() {
 		return
 	}
-	if s.routed != nil && s.routed.caller.NoWait {
+	if s.routed != nil && s.routed.NoWait() {
 		s.batch.Refusal = cmp.Or(s.batch.Refusal, error(router.ErrMustBlock))
 		s.add(args, decl)
 		return

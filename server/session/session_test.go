@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
 	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/internal/routed"
 	"github.com/raftkv/raftkv/server/internal/router"
 	"github.com/raftkv/raftkv/server/internal/tracking"
 	"github.com/raftkv/raftkv/server/observe/latency"
@@ -85,6 +86,7 @@ func TestRoleRequestOnEndedConnection(t *testing.T) {
 	s := newSession(sh, Port{}, local)
 	defer s.cancel()
 	defer s.out.Close()
+	s.routed = &routed.Peer{Node: &sh.routedNode, Session: s}
 	s.runOperation([][]byte{[]byte(router.OpRole)})
 	if s.out.Err() == nil || log.Len() > 0 {
 		t.Errorf("write error %v and log %q, want an error and an empty log", s.out.Err(), log.String())

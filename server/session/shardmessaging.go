@@ -5,6 +5,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
+	"github.com/raftkv/raftkv/server/internal/route"
 )
 
 // CheckSubscribe returns an error if this node's group would not receive the messages that a subscribe
@@ -26,7 +27,8 @@ func (s *Session) CheckSubscribe(k pubsub.Kind, args [][]byte) error {
 			return s.CrossSlot(s.shared.Catalog.Find(args), resp.ErrCrossSlot)
 		}
 	}
-	return s.AwaitSlot(s.ctx, slot)
+	_, err := s.AwaitSlot(s.ctx, slot, false)
+	return err
 }
 
 // recheckSubscription ends a new subscription that notifyOfMoves may have missed, because the sharding
@@ -41,21 +43,15 @@ func (s *Session) recheckSubscription(k pubsub.Kind, name []byte) {
 	}
 }
 
-// awaitChannel returns nil once this group serves the channel of msg.
-func (s *Session) awaitChannel(msg *api.Message) error {
-	if !msg.Shard {
-		return nil
-	}
+// placeChannel returns the placement of a message for a shard channel.
+func (s *Session) placeChannel(channel []byte) (route.Placement, error) {
 	// Messages bypass the log, so nothing would catch one that this node sends to the slot's former group.
 	if s.mayLackMoves() {
 		if _, err := s.shared.Replicator.FollowerBarrier(s.ctx); err != nil {
-			return err
+			return route.Refuse, err
 		}
 	}
-	if s.servesShardChannel(msg.Channel) {
-		return nil
-	}
-	return s.AwaitSlot(s.ctx, resp.Slot(msg.Channel))
+	return s.AwaitSlot(s.ctx, resp.Slot(channel), true)
 }
 
 // mayLackMoves reports whether slots may have left the group without this node knowing. Until a restarted
@@ -69,11 +65,6 @@ func (s *Session) mayLackMoves() bool {
 	}
 	_, leads, _ := s.shared.Replicator.Leader()
 	return !leads
-}
-
-func (s *Session) servesShardChannel(channel []byte) bool {
-	state := s.ShardState()
-	return state == nil || state.Access(resp.Slot(channel)) == shard.Served
 }
 
 // notifyOfMoves notifies the clients that wait for messages about slots that have left this group. It runs

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/conn"
@@ -24,8 +25,8 @@ import (
 	"github.com/raftkv/raftkv/server/internal/pipeline"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
 	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/internal/routed"
 	"github.com/raftkv/raftkv/server/internal/router"
-	"github.com/raftkv/raftkv/server/internal/shard/gather"
 	"github.com/raftkv/raftkv/server/internal/shard/home"
 	"github.com/raftkv/raftkv/server/internal/tracking"
 	"github.com/raftkv/raftkv/server/internal/tunnel"
@@ -112,7 +113,7 @@ type Shared struct {
 
 	Catalog    *catalog.Commands // set by Declare
 	Replicator Replicator        // set by SetReplicator
-	Gatherer   *gather.Gatherer  // set by Init; nil without Groups
+	Spanner    Spanner           // must be set before the first session, unless the cluster cannot have slots
 	Home       *home.Link        // set by Init
 	Router     *router.Router    // set by Init
 	// TunnelListener yields the connections for ConnectRouted. It is set by Init.
@@ -142,6 +143,7 @@ type Shared struct {
 	buffers           conn.BufferMemory
 	readerConfig      conn.ReaderConfig
 	routeConfig       route.Config
+	routedNode        routed.Node
 	blockConfig       block.Config
 	batchConfig       pipeline.Config
 
@@ -186,6 +188,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.routeConfig.Init()
 	sh.initRouter()
 	sh.initNotify()
+	sh.routedNode = routed.Node{Machine: sh.Machine, Catalog: sh.Catalog, Source: &sh.source, SendNotifications: sh.Notify.Send}
 	sh.Machine.OnShards(sh.keyWatcher.OnShards)
 	sh.Machine.OnShards(sh.notifyOfMoves)
 	sh.blockConfig = block.Config{Users: sh.Users, Stopping: sh.Stopping, Now: sh.Now}
@@ -201,15 +204,27 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.SetReplicator(rep)
 	sh.Home = sh.newHomeLink()
 	sh.Auth.SyncHome = sh.Home.TrySync
-	if sh.Groups != nil {
-		sh.Gatherer = gather.New(sh.Machine, rep, sh.Groups)
-	}
 	sh.LimitClients()
+}
+
+func (sh *Shared) newHomeLink() *home.Link {
+	return home.New(home.Config{
+		Group: sh.Group, Groups: sh.Groups, Replica: sh.Replicator, Machine: sh.Machine, Users: sh.Users, Log: sh.Log,
+		Leads:   func() bool { _, self, _ := sh.Replicator.Leader(); return self },
+		Execute: sh.RunForwarded, OnPoll: sh.Auth.RecordContact,
+		Settle: func(ctx context.Context) error { return sh.Auth.Peers.Settle(ctx) },
+		Agreed: func(edits []system.UserChange) []system.UserChange { return sh.Auth.Peers.Agreed(edits) },
+		Submit: func(args [][]byte) ([]byte, error) {
+			defer sh.EnforceUsers()
+			return pipeline.SubmitSystem(sh.Replicator, api.Command{Args: args})
+		},
+	})
 }
 
 // SetReplicator gives each component its view of the cluster. No command may be running.
 func (sh *Shared) SetReplicator(rep Replicator) {
 	sh.Replicator, sh.Auth.Cluster, sh.keyWatcher.Cluster, sh.routeConfig.Topology = rep, rep, rep, rep
+	sh.routedNode.Cluster = rep
 	c := &sh.batchConfig
 	c.Log, c.Barriers, c.Leader, c.Notifier = rep, rep, rep, rep
 	sh.readerConfig.EntrySize = func() int { return c.Log.EntrySize() }

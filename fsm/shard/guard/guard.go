@@ -9,7 +9,6 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/faults"
-	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -20,7 +19,7 @@ import (
 // ErrUnserved means that the group may not use a slot of the command now.
 var ErrUnserved = errors.New("the slot is not served by this group")
 
-// ErrNotHome rejects a command that satisfies RunsAtHome in any other group.
+// ErrNotHome rejects a command whose reach is spec.HomeGroup in any other group.
 const ErrNotHome resp.Error = "ERR only the home group can change functions, loaded scripts and sessions"
 
 // Guard checks the commands of one log entry or read.
@@ -156,11 +155,6 @@ func Serves(s *shard.State, scope spec.Scope, write bool) bool {
 	}
 	access := s.Access(scope.Slot)
 	return access == shard.Served || access == shard.Frozen && !write
-}
-
-// RunsAtHome reports whether a data command changes state that the home group keeps for all groups.
-func RunsAtHome(c *spec.Command) bool {
-	return c.Kind == spec.Write && (c.Container == "FUNCTION" || c.Container == "SCRIPT" || c.Name == generic.NameSession) || c.DefinesIndex()
 }
 
 // HasLeft reports whether the group no longer serves the slot of key. A client that is blocked on the key

@@ -186,7 +186,7 @@ func (c *call) writeExpanded(root document.Value, o *getOptions) error {
 
 var declMGet = command.Command{
 	Command: spec.Command{
-		Name: "JSON.MGET", Syntax: "key [key ...] path", SplitsBySlot: true,
+		Name: "JSON.MGET", Syntax: "key [key ...] path", Reach: spec.ManySlots,
 		Group: spec.JSON, Keys: command.AllButLast(spec.RO | spec.Access), Since: "1.0.0", Cost: costOfValue,
 		Summary: "Returns the values at a path in each of several documents.",
 	},

@@ -151,7 +151,7 @@ func cmdGetSet(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 
 var declMGet = command.Command{
 	Command: spec.Command{
-		Name: "MGET", Syntax: "key [key ...]", SplitsBySlot: true,
+		Name: "MGET", Syntax: "key [key ...]", Reach: spec.ManySlots,
 		Group: spec.String, Keys: spec.AllKeys(spec.RO | spec.Access), Flags: spec.Fast,
 		Tips:  []string{"request_policy:multi_shard"},
 		Since: "1.0.0", Cost: "O(N) with N the number of keys",
@@ -175,7 +175,7 @@ func cmdMGet(v *keyspace.View, args command.Args, w *resp.Writer) error {
 
 var declMSet = command.Command{
 	Command: spec.Command{
-		Name: "MSET", Syntax: "key value [key value ...]", SplitsBySlot: true,
+		Name: "MSET", Syntax: "key value [key value ...]", Reach: spec.ManySlots,
 		Overwrites: always,
 		Group:      spec.String, Keys: keyValuePairs(spec.OW | spec.Update), Flags: spec.DenyOOM,
 		Tips:  []string{"request_policy:multi_shard", "response_policy:all_succeeded"},

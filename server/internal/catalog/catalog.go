@@ -141,9 +141,8 @@ func (c *Commands) lookup(args [][]byte, prefixes int) (*spec.Command, bool) {
 	return spec.Prefixed(cmd, inner), true
 }
 
-// RunsScript reports whether a command runs a script or function. These are the only scripting
-// commands that take keys.
-func RunsScript(decl *spec.Command) bool { return decl.Group == spec.Scripting && decl.HasKeys() }
+// RunsScript reports whether a command runs a script or function.
+func RunsScript(decl *spec.Command) bool { return decl.Runs != spec.NoScriptRef }
 
 // IsReadOnlyScript reports whether a command runs a script that must not write. If the script is
 // new to the cluster, the command still goes through the Raft log so that every node caches the

@@ -11,18 +11,17 @@ import (
 func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	db := b.db()
 	if b.Route.SeparatesSlots() {
-		b.separateGroupWide(spansGroup(decl, args))
+		b.separate(&item{args: args, decl: decl})
 	}
 	if b.publishes && decl.Kind == spec.Write && catalog.RunsScript(decl) { // its messages are sent while it runs, and would overtake the batch's
 		b.Flush()
 	}
 	b.orderUsage(decl, args)
-	if decl.SplitsBySlot && b.Route.SplitsCrossSlot() {
-		b.separateSplits(decl, args)
-	}
 	reserved, err := b.memory.Admit(db, decl, args)
-	if err != nil && !b.isDuplicate(db, args, b.Credentials) && b.CheckQueued(decl, args) == nil { // a redirect needs no memory
-		return err
+	if err != nil && !b.isDuplicate(db, args, b.Credentials) {
+		if here, _ := b.Gate.Check(decl, args); here { // another group has memory of its own
+			return err
+		}
 	}
 	write, script := decl.Kind == spec.Write, isScriptRead(decl)
 	// A read that shares a log entry with writes runs only on this node, so the entry's execution
@@ -58,8 +57,8 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 // AddTransaction is like Add, for an EXEC.
 func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
 	if b.Route.SeparatesSlots() {
-		b.separateGroupWide(t.spansGroup())
-		b.anchorSlot(t)
+		b.separate(&item{txn: t})
+		t.anchorSlot()
 	}
 	if b.publishes && (t.scripts && t.Writes || t.HasLocal()) { // it may publish; see Add
 		b.Flush()
@@ -70,7 +69,7 @@ func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
 	if t.denyOOM {
 		var err error
 		reserved, err = t.admit(&b.memory)
-		if err != nil && !b.allDuplicates(t) && !(t.Keyed && IsMoved(b.checkSlot(resp.Slot(t.firstKey)))) {
+		if err != nil && !b.allDuplicates(t) && t.runsHere(&b.Gate) {
 			return resp.ExecAbort(err)
 		}
 	}
@@ -110,7 +109,7 @@ func (b *Batch) push(it item, commands int, reserved int64) {
 
 // AdmitQueued returns OOM if there is no memory to queue a command in t.
 func (b *Batch) AdmitQueued(t *Transaction, args [][]byte) error {
-	if !b.memory.OutOfMemory() || b.Route.Routes() && b.Route.ShardState().Sharded() { // the slot's group decides at EXEC
+	if !b.memory.OutOfMemory() || b.Route.RoutesKeys() { // the slot's group decides at EXEC
 		return nil
 	}
 	if b.Flush(); b.memory.OutOfMemory() && !b.isDuplicate(t.NextDB, args, nil) {

@@ -106,7 +106,7 @@ func (b *Batch) linkChain(ps []api.Proposal) {
 func (b *Batch) stopIfMoved() {
 	routed := b.chain.state == chainRouted
 	for i := b.chain.from; i < len(b.items); i++ {
-		if it := &b.items[i]; !routed && it.outcome != nil || routed && !it.isReply() && !b.isRouted(it) {
+		if it := &b.items[i]; !routed && it.outcome != nil || routed && !it.isReply() && !it.isRouted() {
 			b.stopAt(b.chain.from)
 			return
 		}

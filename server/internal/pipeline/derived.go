@@ -2,7 +2,10 @@ package pipeline
 
 import (
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/users"
 )
 
@@ -57,4 +60,34 @@ func (t *Transaction) EachLocal(a *users.Account, fn func(*Queued, *users.Accoun
 			a = q.Local.NextAccount(q, a)
 		}
 	}
+}
+
+// ReadHeld runs a read without keys at the session's level, and returns the slots that the group held meanwhile. Unless
+// slot is negative, the group must own it. Only routed sessions call it.
+func (b *Batch) ReadHeld(slot int, read func() (shard.Table, error)) (shard.Table, error) {
+	now, err := b.awaitLevel(true)
+	if err == nil && slot >= 0 {
+		_, err = b.Gate.AwaitOnce(b.Session.Context(), route.OnSlot(slot), nil)
+	}
+	if due, ok := b.cfg.Machine.NextDue(); err == nil && ok && due <= now && b.Route.Level().Kind != api.Unbounded {
+		err = b.cfg.Barriers.Tick(b.Session.Context(), now)
+	}
+	if err == nil && b.cfg.Buffers.LimitsReads() {
+		err = b.beginQuery()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return read()
+}
+
+// Resolve returns the arguments of a blocking read with each "$" replaced by its stream's last ID.
+func (b *Batch) Resolve(decl *spec.Command, args [][]byte) ([][]byte, error) {
+	key, _ := spec.FirstKey(decl, args)
+	p := api.Content{DB: b.db(), Commands: []api.Command{{Args: args, Read: true}}}
+	_, err := b.ReadHeld(resp.Slot(key), func() (shard.Table, error) {
+		b.probe(&p)
+		return nil, nil
+	})
+	return p.Commands[0].Args, err
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/wire"
 	"github.com/raftkv/raftkv/resp/request"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/users"
 )
 
 // This file defines the node-to-node encoding of forwarded commands.
@@ -134,4 +136,16 @@ func DecodeTransaction(m *fsm.Machine, db int, forwarded [][]byte) (*Transaction
 		t.Append(Queued{Args: args, Decl: decl, credentials: credentials})
 	}
 	return t, nil
+}
+
+// CallerPrefix returns the arguments that precede a user's forwarded command, which must not run a script.
+func CallerPrefix(decl *spec.Command, a *users.Account) [][]byte {
+	var caller api.Script
+	if needsUserName(decl) {
+		caller.User = []byte(a.Name)
+	}
+	if decl.ChecksPrefixes {
+		caller.Permissions = a.Permissions().Encode()
+	}
+	return encodeCommand(nil, &caller)
 }

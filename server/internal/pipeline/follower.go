@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/route"
 )
 
 // sharedBarrier is the result of the read barrier that a batch's reads share.
@@ -17,17 +18,16 @@ type sharedBarrier struct {
 	err  error
 }
 
-// serveOnFollower answers one item on a follower. A command with keys is redirected unless it is a
-// read that the session may run locally. A command without keys is never redirected: a read runs
-// locally and a write is forwarded.
+// serveOnFollower answers one item on a follower that does not forward the batch, or has failed to.
 func (b *Batch) serveOnFollower(it *item, notLeader *api.NotLeaderError) {
-	_, keyed := it.firstKey()
-	switch {
+	c := route.Command{Logged: it.modifies(), Modifies: it.modifies()}
+	_, c.Keyed = it.firstKey()
+	switch placement, _ := route.Place(&c, &route.View{Role: route.Follower, ReadsLocally: b.Route.ReadsLocally()}); {
 	case it.txn != nil && it.txn.empty():
 		it.txn.writeReply(b.Out.Replies, nil)
-	case it.modifies() && !keyed && (it.txn == nil || it.txn.Applied == nil): // Applied needs the node that builds the reply
+	case placement == route.CallLeader && (it.txn == nil || it.txn.Applied == nil): // Applied needs the node that builds the reply
 		b.forward(it)
-	case !it.modifies() && (!keyed || b.Route.ReadsLocally()):
+	case placement == route.Read, placement == route.ReadAlone:
 		b.readOne(it)
 	default:
 		b.fail(it, notLeader)

@@ -3,7 +3,7 @@
 // A write passes through these files, in this order:
 //
 //	admit.go    check maxmemory and append the command to the Batch
-//	batch.go    at Flush, decide where the batch runs
+//	batch.go    at Flush, ask route.Place where the batch runs
 //	access.go   record the keys that it uses
 //	propose.go  build proposals, submit them to the log and wait for the results
 //	reply.go    write the replies
@@ -11,8 +11,8 @@
 //
 // A batch without writes goes through read.go instead of propose.go. follower.go handles batches
 // that a follower cannot propose. blocking.go and chain.go handle commands such as BLPOP, and
-// messages.go handles PUBLISH. In a sharded cluster, slots.go first takes out the commands that
-// belong to other groups, and routed.go sends them there for a plain client.
+// messages.go handles PUBLISH. In a sharded cluster, order.go limits what may share a batch, slots.go
+// takes out the commands that belong to other groups, and routed.go sends them there for a plain client.
 //
 // The package does not parse or dispatch commands, and knows nothing about Raft.
 package pipeline

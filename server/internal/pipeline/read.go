@@ -7,6 +7,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/route"
 )
 
 // freshnessInterval is how often a node runs a read barrier while clients use RAFT.LEVEL LOCAL, so
@@ -77,11 +79,16 @@ func (b *Batch) readTransaction(it *item, p *api.Content, now int64) {
 }
 
 // SyncKeys prepares the local state for WATCH to read the versions of keys. It is linearizable at
-// every read level, works wherever a GET would, and removes keys that have expired.
-func (b *Batch) SyncKeys(keys [][]byte) error {
+// every read level, works wherever a GET would, and removes keys that have expired. If routed is
+// set, another group has the versions.
+func (b *Batch) SyncKeys(decl *spec.Command, keys [][]byte) (routed bool, err error) {
 	if b.Route.ChecksSlots() {
-		if err := b.routeWatch(keys); err != nil {
-			return err
+		var c route.Command
+		for i := 0; i < len(keys) && c.CrossSlot == nil; i++ {
+			c.CrossSlot = c.AddKey(keys[i])
+		}
+		if placement, err := b.Gate.AwaitOnce(b.Session.Context(), c, decl); !placement.InGroup() {
+			return err == nil, err
 		}
 	}
 	local := b.Route.ReadsLocally()
@@ -95,15 +102,29 @@ func (b *Batch) SyncKeys(keys [][]byte) error {
 			err = b.readAt(&api.Content{Atomic: true, Watches: watches}, now, nil)
 		}
 		if err == nil {
-			return nil
+			return false, nil
 		}
 		if errors.Is(err, fsm.ErrUnserved) { // the slot has just left
-			return b.SyncKeys(keys)
+			return b.SyncKeys(decl, keys)
 		}
 		b.Refusal = err
 	}
-	return b.Route.WireError(b.Refusal, keys[0])
+	return false, b.Route.WireError(b.Refusal, keys[0])
 }
+
+// AwaitCurrent runs the batch and then a read barrier. An error also fails the rest of the pipeline.
+func (b *Batch) AwaitCurrent() error {
+	if b.Flush(); b.Refusal == nil {
+		_, b.Refusal = b.readBarrier(true)
+	}
+	if b.Refusal != nil {
+		b.Failure = b.Refusal
+	}
+	return b.Refusal
+}
+
+// CatchUp implements route.Node.
+func (b *Batch) CatchUp() { _, _ = b.awaitLevel(true) }
 
 // LastReading reports how the session's last read was served.
 func (b *Batch) LastReading() api.Reading { return b.reading }
@@ -112,8 +133,8 @@ func (b *Batch) LastReading() api.Reading { return b.reading }
 // the time to read at.
 func (b *Batch) awaitLevel(allowFollower bool) (now int64, err error) {
 	if level := b.Route.Level(); level.Kind != api.Linearizable {
-		if b.routing.client != nil {
-			if err := b.catchUpWithRouted(); err != nil {
+		if b.remote != nil { // this node may lack what the client has seen of its slots in other groups
+			if err := b.remote.CatchUp(func() error { _, err := b.readBarrier(true); return err }); err != nil {
 				return 0, err
 			}
 		}

@@ -57,7 +57,7 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 	if b.chain.state == chainOpen { // it was not proposed, so its blocking commands have not been tried
 		b.stopAt(b.chain.from)
 	}
-	if b.routing.active {
+	if b.routes {
 		b.settleRouted()
 	}
 	b.Tracker.settle(b.writes)
@@ -106,7 +106,7 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 				continue
 			}
 			b.fillGaps()
-			if b.routing.splits.awaitClient(b.Out.WriteReplies) != nil && !b.writes {
+			if b.remote.AwaitClient(b.Out.WriteReplies) != nil && !b.writes {
 				return // the client is gone and nothing was proposed
 			}
 			b.mark = 0

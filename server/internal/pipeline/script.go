@@ -15,7 +15,6 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/catalog"
-	"github.com/raftkv/raftkv/server/internal/router"
 	"github.com/raftkv/raftkv/server/internal/tracking"
 	"github.com/raftkv/raftkv/server/observe/monitor"
 	"github.com/raftkv/raftkv/server/settings"
@@ -144,7 +143,7 @@ func (o *scriptObserver) Ran(db int, args [][]byte, failure string, micros uint3
 	}
 	o.touchKeys(db, decl, args)
 	if c := o.crossSlot; c != nil && c.err == nil {
-		c.err, c.usesAllKeys = c.scope.CheckScriptCall(decl, args), c.usesAllKeys || router.CoversKeyspace(decl)
+		c.err, c.usesAllKeys = c.scope.CheckScriptCall(decl, args), c.usesAllKeys || decl.Reach.IsKeyspace() && decl.Prefix == nil
 	}
 	if o.tracker != nil && decl.Kind != spec.Write {
 		positions, _ := spec.Keys(nil, decl, args)

@@ -3,106 +3,59 @@ package pipeline
 import (
 	"bytes"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/block"
+	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/internal/router"
 )
 
-// This file routes a batch's items by slot. Before the batch runs, it waits for moves and redirects the
+// This file places a batch's items by slot. Before the batch runs, it waits for moves and redirects the
 // items of other groups. That check can be out of date, so the state machine has the last word, and the
-// items that it did not serve are routed again.
+// items that it did not serve are placed again.
 //
 // A command never overtakes an unserved command of the same connection and slot: the state machine keeps
 // refusing the slot until the end of the entry, and the Log refuses the proposals of later entries.
 
-// An outcome is the answer to an item that takes no further part in its batch.
+// An outcome is the answer to an item that takes no further part in its batch. It has a reply, an error, or a placement
+// that leaves the item to the router.
 type outcome struct {
-	reply []byte
-	err   error
-	call  *router.Call // set once the router has the item
+	reply     []byte
+	err       error
+	placement route.Placement
+	call      *router.Call // set once the router has the item
 }
 
-// NewPipeline forgets which slots the previous pipeline was refused.
-func (b *Batch) NewPipeline() { b.refusedSlots = nil }
+// isRouted reports whether the router runs the item.
+func (it *item) isRouted() bool { return it.outcome != nil && it.outcome.placement.IsRouted() }
 
-// CheckQueued returns the error with which Redis Cluster would refuse to queue a data command.
-func (b *Batch) CheckQueued(decl *spec.Command, args [][]byte) error {
-	if !b.Route.RefusesCrossSlot() {
-		return nil
-	}
-	var scope spec.Scope
-	if err := scope.Add(decl, args); err != nil || !scope.Keyed {
-		return b.Route.ExplainCrossSlot(nil, err)
-	}
-	return b.checkSlot(scope.Slot)
+// settle takes the item out of the batch's proposals.
+func (it *item) settle(p route.Placement, err error) {
+	it.outcome, it.proposal, it.proposed = &outcome{placement: p, err: err}, -1, nil
 }
 
-// checkSlot returns an *api.MovedError if another group owns a slot. The rest of the pipeline then gets it too.
-func (b *Batch) checkSlot(slot int) error {
-	err := b.Route.CheckSlot(slot)
-	if !IsMoved(err) {
-		return nil
-	}
-	if b.refusedSlots[slot] == nil {
-		b.refuseSlot(slot, err)
-	}
-	return err
-}
-
-// Passes reports whether err only means that a command will run in another group, to which a router sends it.
-func (b *Batch) Passes(err error) bool {
-	return IsMoved(err) && (b.Route.Routes() || b.Route.Port().Routed)
-}
-
-// refuseSlot fails a slot's commands in the rest of the pipeline, even if the slot arrives meanwhile.
-func (b *Batch) refuseSlot(slot int, err error) {
-	if b.refusedSlots == nil {
-		b.refusedSlots = make(map[int]error)
-	}
-	b.refusedSlots[slot] = err
-}
-
-// AtHome runs a command for the home group, unless an earlier one of the pipeline was refused. These commands
-// keep their order as those of one slot do.
-func (b *Batch) AtHome(run func() error) error {
-	const homeSlot = -1
-	if err := b.refusedSlots[homeSlot]; err != nil {
-		return err
-	}
-	err := run()
-	if errors.Is(err, api.ErrNoLeader) || errors.Is(err, resp.ErrHomeDown) {
-		b.refuseSlot(homeSlot, err)
-	}
-	return err
-}
-
-// scope returns what the item uses. After an error, it has the slot of the first key.
-func (it *item) scope() (s spec.Scope, err error) {
-	if it.txn == nil {
-		err = s.Add(it.decl, it.args)
-		return s, err
-	}
-	for i := range it.txn.Queue {
-		q := &it.txn.Queue[i]
-		if q.Local != nil && q.Decl.Name != "SPUBLISH" { // a shard channel counts as a key
-			continue
+// command describes the item for route.Place. Dispatch has already placed the commands that span groups.
+func (it *item) command() (c route.Command) {
+	if c.Logged = it.logged(); it.txn == nil {
+		if c.CrossSlot = c.Add(it.decl, it.args); it.decl.Reach == spec.ManySlots {
+			c.Reach, c.Wrapped = spec.ManySlots, it.decl.Prefix != nil
 		}
-		if err := s.Add(q.Decl, q.Args); err != nil {
-			return s, err
+		return c
+	}
+	for i := 0; i < len(it.txn.Queue) && c.CrossSlot == nil; i++ {
+		if q := &it.txn.Queue[i]; q.Local == nil || q.Decl.Name == "SPUBLISH" { // a shard channel counts as a key
+			c.CrossSlot = c.Add(q.Decl, q.Args)
 		}
 	}
-	for i := 0; i < len(it.txn.watches) && err == nil; i++ {
-		err = s.AddKey(it.txn.watches[i].Key)
+	for i := 0; i < len(it.txn.watches) && c.CrossSlot == nil; i++ {
+		c.CrossSlot = c.AddKey(it.txn.watches[i].Key)
 	}
-	return s, err
+	return c
 }
 
 // logged reports whether the item is replicated.
@@ -110,114 +63,57 @@ func (it *item) logged() bool {
 	return it.txn != nil && it.txn.Writes || it.decl != nil && it.decl.Kind == spec.Write || it.logs
 }
 
-// spansGroup reports whether a command may concern any of the group's slots, as FLUSHALL and DBSIZE do.
-func spansGroup(decl *spec.Command, args [][]byte) bool {
-	if decl.HasOneKey() {
-		return false
-	}
-	_, keyed := spec.FirstKey(decl, args)
-	return !keyed
-}
-
-func (t *Transaction) spansGroup() bool {
-	for _, q := range t.dataCommands {
-		if spansGroup(q.Decl, q.Args) {
-			return true
-		}
-	}
-	return t.dataCount == 0
-}
-
-// separateGroupWide flushes the batch before and after an item that spans the group, because retries
-// keep the order only within a slot.
-func (b *Batch) separateGroupWide(spans bool) {
-	if spans || b.spansGroup {
-		b.Flush()
-	}
-	b.spansGroup = spans
-}
-
 // anchorSlot makes the slot of a transaction known to all replicas, even if only its reads have keys.
-func (b *Batch) anchorSlot(t *Transaction) {
-	if b.spansGroup && t.Writes && t.Keyed && len(t.watches) == 0 {
+func (t *Transaction) anchorSlot() {
+	if t.Writes && t.Keyed && len(t.watches) == 0 && t.spansGroup() {
 		t.watches = []api.Watch{{Key: t.firstKey, Version: guard.AnyVersion}}
 	}
 }
 
-// routeSlots gives an outcome to each item that this group will not run.
-func (b *Batch) routeSlots(items []item) {
+// runsHere reports whether this group is expected to run the transaction.
+func (t *Transaction) runsHere(gate *route.Gate) bool {
+	if !t.Keyed {
+		return true
+	}
+	here, _ := gate.CheckSlot(resp.Slot(t.firstKey))
+	return here
+}
+
+// placeItems gives an outcome to each item that this group will not run.
+func (b *Batch) placeItems() {
 	var deadline time.Time
-	state, routes, split := b.Route.ShardState(), b.Route.Routes(), false
-	for i := range items {
-		it := &items[i]
+	ctx, view, split := b.Session.Context(), b.Route.SlotView(), false
+	state := view.Shards
+	for i := range b.items {
+		it := &b.items[i]
 		if it.isReply() || it.outcome != nil {
 			continue
 		}
-		scope, err := it.scope()
-		switch {
-		case err != nil && b.splits(it):
-			err, split = errElsewhere, true
-		case err != nil && it.decl == nil:
-			err = b.Route.CrossSlot(b.declOf("EXEC"), err)
-		case err != nil:
-			err = b.Route.CrossSlot(it.decl, err)
-		case routes && scope.Keyed && !state.Settled(scope.Slot) && state.Access(scope.Slot) == shard.Foreign:
-			err = errElsewhere
+		c, decl := it.command(), it.decl
+		if decl == nil && c.CrossSlot != nil {
+			decl = b.cfg.Recorder.Catalog.Find([][]byte{[]byte("EXEC")})
 		}
-		if err == nil {
-			err = b.awaitScope(scope, it.logged(), &deadline)
-		}
-		if err != nil {
-			it.outcome, it.proposal, it.proposed = &outcome{err: err}, -1, nil
-			b.routing.active = b.routing.active || b.isRouted(it)
+		if p, err := b.Gate.Await(ctx, &c, decl, &view, &deadline); !p.InGroup() {
+			it.settle(p, err)
+			b.routes, split = b.routes || p.IsRouted(), split || p == route.Split
 		}
 	}
-	if b.routing.active && (split || state != b.Route.ShardState()) {
-		b.routeAll(items)
+	if !b.routes || !split && state == b.Route.ShardState() {
+		return
 	}
-}
-
-func (b *Batch) declOf(name string) *spec.Command {
-	return b.cfg.Recorder.Catalog.Find([][]byte{[]byte(name)})
-}
-
-// awaitScope returns nil once this group serves a scope. It sets a zero deadline when it first needs one.
-func (b *Batch) awaitScope(scope spec.Scope, write bool, deadline *time.Time) error {
-	if b.refusedSlots != nil && scope.Keyed && b.refusedSlots[scope.Slot] != nil { // even a nil map costs a call
-		return b.refusedSlots[scope.Slot]
-	}
-	state := b.Route.ShardState()
-	if guard.Serves(state, scope, write) {
-		return nil
-	}
-	if deadline.IsZero() {
-		*deadline = b.Route.MoveDeadline(time.Now())
-		if state.Status == shard.Waiting || state.Status == shard.Recovered {
-			_, _ = b.awaitLevel(true) // the group may be active, and this node behind
+	// The router runs this group's items too, through a loopback. That keeps the order within a slot if the batch has a
+	// split command, or if slots have moved while it was placed.
+	for i := range b.items {
+		if it := &b.items[i]; !it.isReply() && it.outcome == nil && it.command().Keyed {
+			it.settle(route.RouteToGroup, nil)
 		}
 	}
-	err := b.Route.AwaitScope(b.Session.Context(), scope, write, *deadline)
-	if err != nil && scope.Keyed {
-		b.refuseSlot(scope.Slot, err)
-	}
-	return err
-}
-
-// routeWatch returns nil once this group serves the keys of a WATCH.
-func (b *Batch) routeWatch(keys [][]byte) error {
-	var scope spec.Scope
-	if slices.ContainsFunc(keys, func(key []byte) bool { return scope.AddKey(key) != nil }) {
-		if err := b.Route.CrossSlot(b.declOf("WATCH"), resp.ErrCrossSlot); err != nil {
-			return err
-		}
-	}
-	return b.awaitScope(scope, false, new(time.Time))
 }
 
 // replyWithOutcome answers an item that has an outcome.
 func (b *Batch) replyWithOutcome(it *item) {
 	switch o := it.outcome; {
-	case b.isRouted(it):
+	case it.isRouted():
 		b.replyRouted(it)
 	case o.err != nil:
 		if _, isReply := errors.AsType[resp.Error](o.err); !isReply {
@@ -233,17 +129,19 @@ func (b *Batch) replyWithOutcome(it *item) {
 
 // reread answers a read whose proposal failed with fsm.ErrUnserved, possibly because of another item.
 func (b *Batch) reread(it *item) {
-	scope, _ := it.scope()
+	c, view := it.command(), b.Route.SlotView()
+	c.CrossSlot, c.Logged = nil, false // the first placement has dealt with these
+	var p route.Placement
 	var err error
-	b.waitBetweenReplies(func() { err = b.awaitScope(scope, false, &b.rereadDeadline) })
-	if it.rereads++; err == nil && it.rereads > maxAttempts {
-		err = resp.ErrSlotNotServed
+	b.waitBetweenReplies(func() { p, err = b.Gate.Await(b.Session.Context(), &c, it.decl, &view, &b.rereadDeadline) })
+	if it.rereads++; p.InGroup() && it.rereads > maxAttempts {
+		p, err = route.Refuse, resp.ErrSlotNotServed
 	}
-	if err == nil {
+	if p.InGroup() {
 		b.readOne(it)
 		return
 	}
-	it.outcome = &outcome{err: err}
+	it.outcome = &outcome{placement: p, err: err}
 	b.replyWithOutcome(it)
 }
 
@@ -264,7 +162,7 @@ func (b *Batch) anyUnserved() bool {
 	return false
 }
 
-// resubmitUnserved routes and proposes the unserved items again, until none is left.
+// resubmitUnserved places and proposes the unserved items again, until none is left.
 func (b *Batch) resubmitUnserved() {
 	for attempt := 1; b.anyUnserved(); attempt++ {
 		pending, failed := b.settleApplied()
@@ -278,7 +176,7 @@ func (b *Batch) resubmitUnserved() {
 			return
 		}
 		b.results.reset()
-		b.routeSlots(b.items)
+		b.placeItems()
 		b.reauthorizeFrom(0)
 		b.retryStaleView(b.submit(b.buildProposals(nil, make([]api.Command, 0, countCommands(b.items)), 0), 0))
 	}
@@ -303,9 +201,9 @@ func (b *Batch) settleApplied() (pending []*item, failed bool) {
 			n := resp.Len(r.reply)
 			reply, r.reply = r.reply[:n], r.reply[n:]
 		}
-		scope, _ := it.scope()
-		if r.err != nil || b.unserved(it) || !it.logged() && held[scope.Slot] { // a frozen slot still serves reads
-			held[scope.Slot], pending = true, append(pending, it)
+		slot := it.command().Slot
+		if r.err != nil || b.unserved(it) || !it.logged() && held[slot] { // a frozen slot still serves reads
+			held[slot], pending = true, append(pending, it)
 		} else {
 			it.outcome = &outcome{reply: bytes.Clone(reply)}
 			b.recordErrors(b.items[i:i+1], it, reply)
@@ -333,7 +231,7 @@ func (b *Batch) retryUnservedWait(wait *block.Wait, reason *block.Reason) (waiti
 	if *reason != block.Served {
 		return false
 	}
-	if b.routeSlots(b.items); b.items[0].outcome != nil {
+	if b.placeItems(); b.items[0].outcome != nil {
 		b.items[0].proposed, state.parked, state.enabled = state.parked[0].Commands, nil, true
 		b.writeReplies(b.replyWithOutcome)
 		state.enabled = false

@@ -26,7 +26,7 @@ func (r *Route) RefusesCrossSlot() bool {
 	return system.ConfinesToSlot(r.cfg.slots.crossSlot.Load()) || r.ShardState().Sharded()
 }
 
-// SplitsCrossSlot reports whether the client's commands that are declared SplitsBySlot may use several slots.
+// SplitsCrossSlot reports whether the client's commands whose reach is spec.ManySlots may use several slots.
 func (r *Route) SplitsCrossSlot() bool {
 	return r.cfg.slots.crossSlot.Load() == system.CrossSlotSplit && r.Routes()
 }
@@ -44,7 +44,7 @@ func (r *Route) CrossSlot(decl *spec.Command, reason error) error {
 		return nil
 	}
 	message := "command would be rejected with cross-slot refuse"
-	if decl.SplitsBySlot && decl.Prefix == nil {
+	if decl.Reach == spec.ManySlots && decl.Prefix == nil {
 		message += ", and split with cross-slot split"
 	}
 	if calls, log := r.cfg.crossSlot.add(decl.FullName()); log {
@@ -67,7 +67,7 @@ func (r *Route) ExplainCrossSlot(decl *spec.Command, err error) error {
 	switch {
 	case err != error(resp.ErrCrossSlot) || !r.Routes() || !r.SeparatesSlots():
 		return err
-	case decl != nil && decl.SplitsBySlot && decl.Prefix == nil:
+	case decl != nil && decl.Reach == spec.ManySlots && decl.Prefix == nil:
 		return hashTags + ", or let this command be split with CONFIG SET cross-slot split"
 	}
 	return hashTags

@@ -1,5 +1,5 @@
-// Package route decides, for each client, whether a follower serves a command, forwards it or
-// redirects the client. It also maps cluster errors to replies. It does not run commands.
+// Package route decides where a client's commands run; see Place. It also maps cluster errors to replies. It does not run
+// commands.
 package route
 
 import (
@@ -153,16 +153,31 @@ func (r *Route) ProposesWrites() bool {
 	return self || !known || r.ForwardsWrites()
 }
 
-// RedirectTarget returns the leader if this node would redirect the given data command.
-func (r *Route) RedirectTarget(decl *spec.Command, args [][]byte) (leader system.Member, ok bool) {
-	if r.ForwardsWrites() || decl.Kind != spec.Write && r.ReadsLocally() {
-		return leader, false
+// GroupView returns the view for a command that this node's group runs, and the leader if the command may need it.
+func (r *Route) GroupView(c *Command) (v View, leader system.Member) {
+	if v.Level, v.ReadsLocally = r.level.Kind, r.ReadsLocally(); v.ReadsLocally && !c.Logged && !c.Blocks {
+		return v, leader // every role gives the same placement, and finding the leader takes a lock
 	}
 	leader, self, known := r.cfg.Topology.Leader()
-	if known && !self {
-		_, ok = spec.FirstKey(decl, args)
+	if self {
+		return v, leader
 	}
-	return leader, ok
+	if v.Role, v.Forwards = Follower, r.ForwardsWrites(); !known {
+		v.Role = NoLeader
+	}
+	return v, leader
+}
+
+// RedirectTarget returns the leader if this node would redirect the given data command.
+func (r *Route) RedirectTarget(decl *spec.Command, args [][]byte) (leader system.Member, ok bool) {
+	c := Command{Logged: decl.Kind == spec.Write, Modifies: decl.Kind == spec.Write}
+	v, leader := r.GroupView(&c)
+	if v.Role != Follower {
+		return leader, false
+	}
+	_, c.Keyed = spec.FirstKey(decl, args)
+	p, _ := Place(&c, &v)
+	return leader, p == RedirectToLeader
 }
 
 // PosesAsMaster reports whether a follower presents itself to this client as a master. Many

@@ -11,10 +11,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
-	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/resp/spec"
 )
 
 // defaultLeaderWait is used if Config.LeaderWait is 0.
@@ -71,35 +69,42 @@ func (r *Route) ChecksSlots() bool {
 	return r.ShardState() != nil || r.cfg.slots.crossSlot.Load() != system.CrossSlotAllow
 }
 
+// RoutesKeys reports whether the client's keys may be in other groups, to which this node sends its commands.
+func (r *Route) RoutesKeys() bool { return r.ShardState().Sharded() && r.Routes() }
+
+// SlotView returns the view for deciding which group runs a command.
+func (r *Route) SlotView() View {
+	slots, mode, routes := r.cfg.slots.view.Load(), r.cfg.slots.crossSlot.Load(), r.Routes()
+	return View{
+		Shards: slots.state, changed: slots.changed, Routes: routes,
+		Splits: routes && mode == system.CrossSlotSplit, Confined: system.ConfinesToSlot(mode) || slots.state.Sharded(),
+	}
+}
+
 // CheckSlot returns an *api.MovedError or an *api.SlotDownError unless this group owns a slot, or the slot
 // is in transit. It does not wait.
-func (r *Route) CheckSlot(slot int) error { return checkSlot(r.ShardState(), slot) }
-
-// AwaitSlot is like CheckSlot, but first waits while the slot is in transit.
-func (r *Route) AwaitSlot(ctx context.Context, slot int) error {
-	return r.AwaitScope(ctx, spec.Scope{Slot: slot, Keyed: true}, false, r.MoveDeadline(time.Now()))
+func (r *Route) CheckSlot(slot int) error {
+	c := OnSlot(slot)
+	_, err := Place(&c, &View{Shards: r.ShardState()})
+	return err
 }
 
-// MoveDeadline returns when a command that began at start stops waiting for a move.
-func (r *Route) MoveDeadline(start time.Time) time.Time {
-	return start.Add(r.cfg.Wait())
+// AwaitSlot returns the placement of a read of a slot, once the slot is not in transit. Unless routes is set, the client
+// is redirected even if this node could route for it.
+func (r *Route) AwaitSlot(ctx context.Context, slot int, routes bool) (Placement, error) {
+	c, v := OnSlot(slot), r.SlotView()
+	v.Routes = v.Routes && routes
+	return r.await(ctx, &c, &v, time.Now().Add(r.cfg.Wait()))
 }
 
-// AwaitScope waits while a move holds up a read or write. It returns nil if this group serves the scope,
-// and otherwise an *api.MovedError or an *api.SlotDownError.
-func (r *Route) AwaitScope(ctx context.Context, scope spec.Scope, write bool, deadline time.Time) error {
+// await asks Place until a move no longer holds up the command. It keeps v up to date.
+func (r *Route) await(ctx context.Context, c *Command, v *View, deadline time.Time) (Placement, error) {
 	for expired := false; ; {
-		v := r.cfg.slots.view.Load()
-		if guard.Serves(v.state, scope, write) {
-			return nil
-		}
-		if scope.Keyed {
-			if err := checkSlot(v.state, scope.Slot); err != nil {
-				return err
-			}
+		if p, err := Place(c, v); p != Wait {
+			return p, err
 		}
 		if expired {
-			return stalledMove(v.state)
+			return Refuse, stalledMove(v.Shards)
 		}
 		select {
 		case <-v.changed:
@@ -108,22 +113,25 @@ func (r *Route) AwaitScope(ctx context.Context, scope spec.Scope, write bool, de
 		case <-ctx.Done():
 			expired = true
 		}
+		slots := r.cfg.slots.view.Load()
+		v.Shards, v.changed = slots.state, slots.changed
 	}
 }
 
-func checkSlot(s *shard.State, slot int) error {
-	switch access := s.Access(slot); {
-	case access == shard.Foreign:
-		owner := s.Owners.At(slot).Group
-		if leader, ok := s.LeaderOf(owner); ok {
-			return &api.MovedError{Slot: slot, Group: owner, Leader: leader}
-		}
-		return slotDown("Slot %d belongs to group %s, whose leader is not known yet", slot, owner)
-	case access != shard.Unavailable:
-		return nil
-	case s.Status == shard.Waiting:
+func redirectToOwner(s *shard.State, slot int) (Placement, error) {
+	owner := s.Owners.At(slot).Group
+	if leader, ok := s.LeaderOf(owner); ok {
+		return RedirectToGroup, &api.MovedError{Slot: slot, Group: owner, Leader: leader}
+	}
+	return Refuse, slotDown("Slot %d belongs to group %s, whose leader is not known yet", slot, owner)
+}
+
+// inactiveGroup describes why the group of s serves no slots.
+func inactiveGroup(s *shard.State) error {
+	switch s.Status {
+	case shard.Waiting:
 		return slotDown("Group %s has not been added to the cluster yet; see RAFT.GROUP ADD", s.Self)
-	case s.Status == shard.Recovered:
+	case shard.Recovered:
 		return slotDown("Group %s was recovered, and serves no slots until it is added again; see RAFT.GROUP ADD", s.Self)
 	}
 	return slotDown("Group %s was removed from the cluster; connect to another group", s.Self)

@@ -22,21 +22,15 @@ import (
 // This file runs the commands that concern all slots. Each group answers with the slots that it held at that moment,
 // and a result counts only if those cover every slot exactly once.
 
-// CoversKeyspace reports whether a command must be passed to Client.Keyspace.
-func CoversKeyspace(decl *spec.Command) bool {
-	return len(decl.Keys) == 0 && decl.Prefix == nil && decl.Container == "" &&
-		(decl.ListsKeys || decl.CountsKeys || decl.IsFlush() || decl.Name == "RANDOMKEY")
-}
-
-// Keyspace runs a command that satisfies CoversKeyspace, and writes its reply.
-func (c *Client) Keyspace(ctx context.Context, caller Caller, args [][]byte, w *resp.Writer) error {
+// Keyspace runs a command that concerns all keys in every group, and writes the combined reply.
+func (c *Client) Keyspace(ctx context.Context, caller Caller, reach spec.Reach, args [][]byte, w *resp.Writer) error {
 	caller.Proto = 2 // the replies are parsed, and written again
-	switch spec.Upper(args[0]) {
-	case "SCAN":
+	switch reach {
+	case spec.ScansKeys:
 		return c.scan(ctx, caller, args, w)
-	case "FLUSHALL", "FLUSHDB":
+	case spec.FlushesKeys:
 		return c.flush(ctx, caller, args, w)
-	case "RANDOMKEY":
+	case spec.SamplesKeys:
 		return c.randomKey(ctx, caller, args, w)
 	}
 	parts, err := c.cover(ctx, caller, op(OpHeld, append([][]byte{number(-1)}, args...)...))
@@ -47,7 +41,7 @@ func (c *Client) Keyspace(ctx context.Context, caller Caller, args [][]byte, w *
 	for _, p := range parts {
 		total += int(p.reply.Int) + len(p.reply.Elems)
 	}
-	if parts[0].reply.Kind == resp.KindInt {
+	if reach == spec.CountsKeys {
 		w.Int(int64(total))
 		return nil
 	}

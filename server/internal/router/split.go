@@ -11,7 +11,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// Split returns the call of a command that is declared SplitsBySlot, with one request for each of its slots.
+// Split returns the call of a command whose reach is spec.ManySlots, with one request for each of its slots.
 func Split(caller Caller, decl *spec.Command, args [][]byte) (*Call, error) {
 	step := max(decl.Keys[0].Step, 1)
 	keys, ok := spec.Keys(nil, decl, args)

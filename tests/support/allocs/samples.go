@@ -130,7 +130,7 @@ func (c *collector) addSession(calls [][]string, related bool) {
 			if write.Command == nil || write.Command.Kind != spec.Write || write.Command.Flags&spec.Blocking != 0 || len(s.Setup) == maxSetup {
 				continue
 			}
-			if !related || s.Command.Gathers || len(earlier) > write.names() && slices.Contains(args, earlier[write.names()]) {
+			if !related || s.Command.Reach == spec.AllGroups || len(earlier) > write.names() && slices.Contains(args, earlier[write.names()]) {
 				s.Setup = append(s.Setup, earlier)
 			}
 		}

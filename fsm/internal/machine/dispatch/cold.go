@@ -43,7 +43,7 @@ func (c *Command) chargeCold(v *keyspace.View, args [][]byte) bool {
 // UsesValues reports whether a command outside a transaction is likely to need the values of its keys.
 func (c *Command) UsesValues(args [][]byte) bool {
 	if c.Group == spec.Generic {
-		return (c.Flags&spec.Fast == 0 || c.Name == "RENAMENX" || c.Name == "MOVE") && c.Name != "DEL" && !c.ListsKeys
+		return (c.Flags&spec.Fast == 0 || c.Name == "RENAMENX" || c.Name == "MOVE") && c.Name != "DEL" && c.Reach != spec.ListsKeys && c.Reach != spec.ScansKeys
 	}
 	return c.Overwrites == nil || c.ReturnsValue && c.Name != "SET" || !c.Overwrites(args)
 }

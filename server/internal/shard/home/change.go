@@ -19,7 +19,7 @@ import (
 const maxChange = 16 << 20
 
 // Change is an authorized command that the home group must run: a change to the users or settings, or a
-// data command for which guard.RunsAtHome is true.
+// data command whose reach is spec.HomeGroup.
 type Change struct {
 	Args [][]byte
 	// Prefix precedes Args in the call of Config.Execute.

@@ -1,21 +1,14 @@
-package pipeline
+package remote
 
 import (
 	"context"
 
 	"github.com/raftkv/raftkv/resp/request"
-	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/route"
-	"github.com/raftkv/raftkv/server/internal/router"
 )
 
-const (
-	// unchargedSplits is the charge up to which a batch's split commands are not large. It covers about 300 keys.
-	unchargedSplits = 32 << 10
-	// maxBatchSplits is the charge above which the next command that may be split starts a new batch, so that a long
-	// pipeline does not use up the budget.
-	maxBatchSplits = 256 << 10
-)
+// unchargedSplits is the charge up to which a batch's split commands are not large. It covers about 300 keys.
+const unchargedSplits = 32 << 10
 
 // splitMemory charges the split commands of a batch to the budget for large commands. A short command becomes large
 // when it is split, because each slot needs a request of its own.
@@ -52,13 +45,4 @@ func (m *splitMemory) awaitClient(write func() error) error {
 func (m *splitMemory) release() {
 	m.reservation.Resize(0)
 	*m = splitMemory{}
-}
-
-// separateSplits runs the batch before a command that may be split, if together they would exceed maxBatchSplits.
-func (b *Batch) separateSplits(decl *spec.Command, args [][]byte) {
-	charge := router.SplitCharge(decl, args)
-	if b.splittable+charge > maxBatchSplits {
-		b.Flush()
-	}
-	b.splittable += charge
 }
