@@ -234,9 +234,10 @@ func (a *applier) applyChunk(i int, p chunk.Chunk, w *resp.Writer) {
 	a.ownedBytes = 0
 	if a.cut.Set { // the proposal was deferred, so treat the chunk as rejected
 		w.Truncate(mark)
-	} else if original != nil && q.Unserved() {
+	} else if original != nil {
 		for j := range q.Commands {
-			original.Commands[j].Unserved = q.Commands[j].Unserved
+			to, from := &original.Commands[j], &q.Commands[j]
+			to.Unserved, to.ScriptError = from.Unserved, from.ScriptError
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
 	"github.com/raftkv/raftkv/fsm/internal/machine/once"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
 )
 
 // IsDuplicate reports whether a user's deduplicated command was already applied, in which case it
@@ -42,15 +43,23 @@ func (a *applier) runBuiltin(c *dispatch.Command, db int, cmd *entry.Command, w 
 	if err != nil {
 		return err
 	}
+	ran := false
 	run := func(w *resp.Writer) error {
-		return a.runInner(inner, db, &entry.Command{Args: args, Caller: cmd.Caller}, w)
+		wrapped := entry.Command{Args: args, Caller: cmd.Caller}
+		err := a.runInner(inner, db, &wrapped, w)
+		cmd.ScriptError, ran = wrapped.ScriptError, true
+		return err
 	}
 	if c.Name == generic.NameFence {
 		return a.fence(run, w)
 	}
 	call := a.onceCall(db, cmd)
 	if c.Name == generic.NameOnce {
-		return a.m.once.Once(&call, a.atomic, run, w)
+		err := a.m.once.Once(&call, a.atomic, run, w)
+		if err == nil && !ran { // the reply is a stored one, which does not record its author
+			cmd.ScriptError = inner.Spec().Group == spec.Scripting
+		}
+		return err
 	}
 	return a.m.once.Idempotent(&call, args, run, w)
 }

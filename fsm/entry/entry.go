@@ -105,6 +105,9 @@ type Command struct {
 	// RolledBack is set by a Machine that writes the reply if a limit left the command without effect.
 	// It is not encoded.
 	RolledBack bool
+	// ScriptError is set by the Machine if a script has failed with an error of its own, or if RAFT.ONCE repeats the
+	// reply of a script. The script may have written, whatever the error's text says. It is not encoded.
+	ScriptError bool
 	// Unserved is set by the Machine if the command had no effect because its slot is moving or belongs
 	// to another group, or because its chain has stopped. A transaction has it on its first command. It is not encoded.
 	Unserved bool

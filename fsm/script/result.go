@@ -108,7 +108,9 @@ func (o *resultWriter) value(v lua.Value, depth int) error {
 // type.
 func (o *resultWriter) table(t *lua.Table, depth int) error {
 	if text, ok := t.GetString("err").ToString(); ok && t.GetString("err").Kind() == lua.String {
-		o.w.Error(resp.Error(untilNUL(text)))
+		if o.w.Error(resp.Error(untilNUL(text))); depth == 0 {
+			o.r.Failure = untilNUL(text)
+		}
 		return o.charge(len(text))
 	}
 	if text, ok := t.GetString("ok").Text(); ok {

@@ -36,6 +36,8 @@ type Runner struct {
 	Limits lua.Limits
 	// Steps and Bytes are the usage of the last run, which is equal on all replicas.
 	Steps, Bytes int
+	// Failure is the text of the error that the last run has raised or returned. It is empty after a limit.
+	Failure string
 
 	state  *lua.State
 	api    API // of the state for scripts
@@ -133,7 +135,7 @@ func (r *Runner) begin(h Host, f Flags) {
 	}
 	r.state.SetLimits(r.limits.Limits)
 	r.state.Meter.Random = h.Seed()
-	r.host, r.flags = h, f
+	r.host, r.flags, r.Failure = h, f, ""
 	r.reply.Reset(2)
 }
 
@@ -149,7 +151,10 @@ func (r *Runner) end(c Call, results []lua.Value, err error, w *resp.Writer) err
 	r.host = nil
 	r.Steps, r.Bytes = r.state.Used()
 	r.dropBuffers()
-	err = clientError(c.Name, err)
+	if err = clientError(c.Name, err); err != nil {
+		raised, _ := err.(resp.Error)
+		r.Failure = string(raised)
+	}
 	if _, bytes := r.state.Used(); bytes > maxRetainedBytes {
 		r.state.Release()
 	}

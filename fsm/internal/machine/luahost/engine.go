@@ -91,9 +91,10 @@ func (e *Engine) Apply(c *Call, in *Entry, w *resp.Writer) error {
 
 func (e *Engine) run(ctx *script.Context, w *resp.Writer) error {
 	h := &e.host
-	h.runner = &e.Runner
+	h.runner, e.Runner.Failure = &e.Runner, "" // the command may fail before a script runs
 	ctx.Host, ctx.Runner, ctx.Cache, ctx.Limits, ctx.ClusterVersion = h, &e.Runner, e.Cache, h.Limits, h.Version
 	err := h.Command.Script(ctx, h.Client.Args, w)
+	h.Client.ScriptError = e.Runner.Failure != "" && !h.passesOnRefusal(e.Runner.Failure)
 	h.Client, h.viewer, h.entry, h.txn = nil, nil, Entry{}, nil // the Engine must not keep a keyspace alive
 	return err
 }

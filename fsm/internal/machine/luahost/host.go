@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"strings"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -38,8 +39,9 @@ type host struct {
 	txn       *keyspace.Txn // of the running command, in a log entry
 	calls     uint64        // commands run so far; gives each a distinct seed
 	wrote     bool
-	written   int // bytes of writes and messages charged so far
-	published int // bytes of published messages
+	written   int   // bytes of writes and messages charged so far
+	published int   // bytes of published messages
+	refusal   error // why the latest command that was not allowed has not run
 
 	// These caches are reused across scripts.
 	finder dispatch.Finder
@@ -47,7 +49,7 @@ type host struct {
 }
 
 func (h *host) begin(c *Call) {
-	h.call, h.calls, h.wrote, h.written, h.published = *c, 0, false, 0, 0
+	h.call, h.calls, h.wrote, h.written, h.published, h.refusal = *c, 0, false, 0, 0, nil
 	h.finder.Use(c.Table)
 	h.perms.load(c.Client.Caller)
 }
@@ -86,6 +88,7 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 		err = h.checkAllowed(c, args, f)
 	}
 	if err != nil {
+		h.refusal = err
 		return err
 	}
 	v := h.view()
@@ -133,6 +136,12 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 		}
 	}
 	return m.Step(v.Steps)
+}
+
+// passesOnRefusal reports whether a script that has failed with the given text has only passed on the refusal of a
+// command, such as OOM, and has not written.
+func (h *host) passesOnRefusal(failure string) bool {
+	return !h.wrote && h.refusal != nil && strings.HasPrefix(failure, h.refusal.Error())
 }
 
 // view returns a view of the script's selected database.
