@@ -3,10 +3,10 @@ package pipeline
 import (
 	"bytes"
 	"cmp"
+	"errors"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/route"
 )
@@ -82,7 +82,7 @@ func (b *Batch) readOne(it *item) {
 	}
 	reply := w.Bytes()[mark:]
 	if b.chargeRead(it, reply); mayContainError(reply) {
-		b.recordError(it.decl, it.observer(0), reply)
+		b.recordError(it, 0, it.decl, reply)
 	}
 }
 
@@ -123,6 +123,7 @@ func (b *Batch) forward(it *item) {
 	if audited != "" && version < feature.Origins { // no other node learns the user
 		b.cfg.AuditLog.Request(b.Identity.Account().Name, b.Identity.Address(), audited, cmp.Or(err, replyError(reply)))
 	}
+	it.proposed = nil              // the leader has run the commands
 	b.barrier = sharedBarrier{}    // later reads must see this write
 	if t := b.Tracker; t.scripts { // only the leader knows which keys the script read
 		t.table.Flush(t.client)
@@ -135,7 +136,7 @@ func (b *Batch) forward(it *item) {
 		it.txn.writeReply(b.Out.Replies, reply)
 	default:
 		if mayContainError(reply) {
-			b.recordError(it.decl, it.observer(0), reply)
+			b.recordError(it, 0, it.decl, reply)
 		}
 		b.Out.Replies.Raw(reply)
 	}
@@ -164,10 +165,10 @@ func (b *Batch) waitBetweenReplies(wait func()) {
 	t.settle(b.writes)
 }
 
-// replyError returns reply as an error, if it is one.
+// replyError returns reply as an error, if it is one. A script can choose the text, so it is no resp.Error.
 func replyError(reply []byte) error {
 	if text, ok := bytes.CutPrefix(reply, []byte("-")); ok {
-		return resp.Error(bytes.TrimSpace(text))
+		return errors.New(string(bytes.TrimSpace(text)))
 	}
 	return nil
 }

@@ -89,7 +89,7 @@ func (b *Batch) recordErrors(items []item, it *item, reply []byte) {
 		forProposal(items, it.proposal, func(it *item) {
 			b.logIndexDenial(it, 0, it.decl, reply)
 			b.touchFailed(it, reply)
-			reply = b.recordError(it.decl, it.observer(0), reply)
+			reply = b.recordError(it, 0, it.decl, reply)
 		})
 		return
 	}
@@ -100,12 +100,12 @@ func (b *Batch) recordErrors(items []item, it *item, reply []byte) {
 func (b *Batch) recordTransactionErrors(it *item, reply []byte) {
 	n, rest, ok := resp.ArrayHeader(reply)
 	if !ok || n != it.txn.dataCount {
-		b.recordError(nil, nil, reply)
+		b.recordError(it, 0, nil, reply)
 		return
 	}
 	for k, q := range it.txn.dataCommands {
 		b.logIndexDenial(it, k, q.Decl, rest)
-		rest = b.recordError(q.Decl, it.observer(k), rest)
+		rest = b.recordError(it, k, q.Decl, rest)
 	}
 }
 
@@ -127,16 +127,16 @@ func (b *Batch) logIndexDenial(it *item, k int, decl *spec.Command, reply []byte
 	b.Identity.LogDenial(e)
 }
 
-// recordError counts the first value in reply if it is an error, and returns the rest. o is nil
-// unless the command ran a script.
-func (b *Batch) recordError(decl *spec.Command, o *scriptObserver, reply []byte) (rest []byte) {
+// recordError counts the first value in reply if it is an error, and returns the rest. That value answers the item's kth
+// data command, or the whole transaction if decl is nil.
+func (b *Batch) recordError(it *item, k int, decl *spec.Command, reply []byte) (rest []byte) {
 	if len(reply) == 0 {
 		return nil
 	}
 	n := resp.Len(reply)
 	if reply[0] == '-' {
 		line, _, _ := bytes.Cut(reply[1:n], []byte("\r\n"))
-		if !o.alreadyCounted(string(line)) {
+		if decl == nil || !it.observer(k).alreadyCounted(string(line)) {
 			b.Recorder.Stats.Error(string(line))
 		}
 		if decl != nil {

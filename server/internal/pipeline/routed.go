@@ -214,7 +214,7 @@ func (b *Batch) writeRouted(it *item, reply []byte, err error) {
 		t.table.Flush(t.client)
 	}
 	if it.txn == nil {
-		b.recordError(it.decl, nil, reply)
+		b.recordError(it, 0, it.decl, reply)
 		b.Out.Replies.Raw(reply)
 		return
 	}

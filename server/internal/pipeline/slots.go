@@ -206,7 +206,7 @@ func (b *Batch) settleApplied() (pending []*item, failed bool) {
 			held[slot], pending = true, append(pending, it)
 		} else {
 			it.outcome = &outcome{reply: bytes.Clone(reply)}
-			b.recordErrors(b.items[i:i+1], it, reply)
+			b.recordErrors(b.items[i:i+1], it, it.outcome.reply)
 		}
 		it.proposal = -1
 	}

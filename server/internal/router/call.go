@@ -15,6 +15,7 @@ type Call struct {
 
 	caller   Caller
 	writes   bool
+	rejected bool
 	requests []request
 	one      [1]request // backs requests unless the call is split
 	// order holds, for each key of a split call, the index of its request.
@@ -77,6 +78,9 @@ func (c *Call) Slots() iter.Seq[int] {
 
 // MustBlock reports whether the call has ended with ErrMustBlock.
 func (c *Call) MustBlock() bool { return c.requests[0].done && c.requests[0].err == ErrMustBlock }
+
+// Rejected reports whether the call's reply is a refusal such as OOM, rather than an error of a command that has run.
+func (c *Call) Rejected() bool { return c.rejected }
 
 // refused reports whether any request has ended without a reply.
 func (c *Call) refused() bool {

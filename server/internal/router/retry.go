@@ -47,6 +47,7 @@ func (r *request) refused(line []byte) {
 		r.finish(nil, &api.UnavailableError{Err: api.ErrUnknownOutcome, Cause: "group " + r.group + " has not confirmed it"})
 	default: // such as NOPERM or OOM, after which Redis runs the rest of a pipeline
 		r.finish([]byte("-"+text+"\r\n"), nil)
+		r.call.rejected = true
 	}
 }
 
