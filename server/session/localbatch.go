@@ -25,7 +25,8 @@ type LocalBatch struct {
 	// Restrict returns an error for a command that may not run. It must refuse those that stream or suppress replies.
 	Restrict func(*spec.Command) error
 	// Emit receives the RESP2 replies in order, some at a time, and must not retain them. An error ends the batch.
-	Emit func(replies []byte) error
+	// scriptError is set if the latest error of a data command is a script's own, whose text says nothing about the outcome.
+	Emit func(replies []byte, scriptError bool) error
 }
 
 const errOutputLimit resp.Error = "UNKNOWN the replies exceed client-output-buffer-limit"
@@ -43,7 +44,7 @@ func (l *Local) Run(ctx context.Context, b LocalBatch) (err error) {
 	s.SetLevel(b.Level)
 	s.restrict, b.Commands = b.Restrict, l.counted(b.Commands)
 	s.chargeTo(conn.HTTPConnOf(ctx))
-	s.out.SendRepliesTo(&emitter{sh: l.sh, emit: b.Emit})
+	s.out.SendRepliesTo(&emitter{session: s, emit: b.Emit})
 	defer s.endTransaction()
 	_, _ = s.capture(ctx, func() { // each refused command has its error among the replies
 		if b.Atomic {
@@ -94,7 +95,7 @@ func (s *Session) runInParts(b LocalBatch) error {
 	if err := s.emit(); err != nil {
 		return err
 	}
-	return b.Emit(nil) // even an empty pipeline has a response
+	return b.Emit(nil, false) // even an empty pipeline has a response
 }
 
 // runAtomically stops at the first command that is not queued, because the others might then run outside the transaction.
@@ -154,18 +155,18 @@ func (s *Session) emit() error {
 
 // An emitter passes a session's replies to LocalBatch.Emit, as a connection passes them to its socket.
 type emitter struct {
-	sh   *Shared
-	emit func(replies []byte) error
-	err  error // the first failure; later replies would be taken for those that were lost
+	session *Session
+	emit    func(replies []byte, scriptError bool) error
+	err     error // the first failure; later replies would be taken for those that were lost
 }
 
 func (e *emitter) Write(replies []byte) (int, error) {
 	switch {
 	case e.err != nil:
-	case e.sh.Settings.Output.Load().Normal.Reached(len(replies)):
+	case e.session.shared.Settings.Output.Load().Normal.Reached(len(replies)):
 		e.err = errOutputLimit
 	default:
-		e.err = e.emit(replies)
+		e.err = e.emit(replies, e.session.batch.ScriptError)
 	}
 	return len(replies), e.err
 }

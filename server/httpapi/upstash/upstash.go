@@ -111,7 +111,8 @@ func (r *response) start(status int) {
 	r.started = true
 }
 
-// fail answers the whole request with an error. The statuses are those of the other routes.
+// fail answers the whole request with an error, whose text must be the server's own. The statuses are those of the other
+// routes.
 func (r *response) fail(e resp.Error) {
 	status := http.StatusBadRequest
 	switch code, _, _ := strings.Cut(strings.TrimPrefix(string(e), execAbortPrefix), " "); code {
@@ -141,15 +142,21 @@ func (r *response) failed(reply []byte) bool {
 	return len(reply) == 0 || reply[0] == '-'
 }
 
-func (r *response) command(reply []byte) error {
-	if !r.failed(reply) {
+// command answers a single command. A script may return any error after it has written, so its own errors all get the status
+// of a failed command.
+func (r *response) command(reply []byte, scriptError bool) error {
+	if scriptError && len(reply) > 0 {
+		r.start(http.StatusBadRequest)
+		r.reply(reply)
+	} else if !r.failed(reply) {
 		r.start(http.StatusOK)
 		r.reply(reply)
 	}
 	return nil
 }
 
-func (r *response) transaction(reply []byte) error {
+// transaction answers a transaction. The errors of its scripts are elements of the reply, and do not affect the status.
+func (r *response) transaction(reply []byte, _ bool) error {
 	if r.failed(reply) {
 		return nil
 	}
@@ -159,7 +166,7 @@ func (r *response) transaction(reply []byte) error {
 }
 
 // pipeline adds replies to the array. The status is 200 whatever they are.
-func (r *response) pipeline(replies []byte) error {
+func (r *response) pipeline(replies []byte, _ bool) error {
 	if !r.list {
 		r.start(http.StatusOK)
 		r.list = true

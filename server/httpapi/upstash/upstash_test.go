@@ -18,7 +18,7 @@ type canned []string
 
 func (c canned) Run(_ context.Context, b session.LocalBatch) error {
 	for _, replies := range c {
-		if err := b.Emit([]byte(replies)); err != nil {
+		if err := b.Emit([]byte(replies), false); err != nil {
 			return err
 		}
 	}

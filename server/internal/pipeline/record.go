@@ -9,6 +9,9 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/acl"
+	"github.com/raftkv/raftkv/server/internal/catalog"
+	"github.com/raftkv/raftkv/server/internal/router"
+	"github.com/raftkv/raftkv/server/observe/cmdstats"
 	"github.com/raftkv/raftkv/server/observe/monitor"
 )
 
@@ -128,22 +131,42 @@ func (b *Batch) logIndexDenial(it *item, k int, decl *spec.Command, reply []byte
 }
 
 // recordError counts the first value in reply if it is an error, and returns the rest. That value answers the item's kth
-// data command, or the whole transaction if decl is nil.
+// data command, or the whole transaction if decl is nil. It must not have been sent yet, because a routed session marks
+// it if it is a script's refusal.
 func (b *Batch) recordError(it *item, k int, decl *spec.Command, reply []byte) (rest []byte) {
 	if len(reply) == 0 {
 		return nil
 	}
 	n := resp.Len(reply)
-	if reply[0] == '-' {
-		line, _, _ := bytes.Cut(reply[1:n], []byte("\r\n"))
-		if decl == nil || !it.observer(k).alreadyCounted(string(line)) {
-			b.Recorder.Stats.Error(string(line))
-		}
-		if decl != nil {
-			b.Recorder.Failed(decl)
-		}
+	if reply[0] != '-' {
+		return reply[n:]
+	}
+	line, _, _ := bytes.Cut(reply[1:n], []byte("\r\n"))
+	text, script := string(line), decl != nil && catalog.RunsScript(decl)
+	b.ScriptError = script && it.hasScriptError(k)
+	switch {
+	case decl != nil && it.observer(k).alreadyCounted(text):
+	case b.ScriptError:
+		b.Recorder.ScriptError(text)
+	default:
+		b.Recorder.Stats.Error(text)
+	}
+	if decl != nil {
+		b.Recorder.Failed(decl)
+	}
+	if script && !b.ScriptError && it.txn == nil && b.Route.Port().Routed && cmdstats.DescribesServer(text) {
+		reply[0] = router.RefusalPrefix // otherwise the client's node would take the error for the script's own
 	}
 	return reply[n:]
+}
+
+// hasScriptError reports whether the item's kth data command, which is a script and has failed, may have chosen the text
+// of its error. Otherwise the script has had no effect, and the text is ours.
+func (it *item) hasScriptError(k int) bool {
+	if it.outcome != nil && it.outcome.call != nil {
+		return !it.outcome.call.Rejected()
+	}
+	return k >= len(it.proposed) || it.proposed[k].ScriptError // only the leader knows if it has run the item for this node
 }
 
 // mayContainError reports whether reply might contain an error. It is fast, but also returns true

@@ -100,7 +100,13 @@ func (s *Stats) Reset(k Keyspace) {
 // Error counts an error reply under its code, the first word of text.
 func (s *Stats) Error(text string) {
 	s.errors.Add(1)
-	s.codes.count(text)
+	s.codes.count(text, false)
+}
+
+// ErrorAsOther is like Error, except that ErrorTotals counts the reply as "other". INFO still shows its code, as Redis does.
+func (s *Stats) ErrorAsOther(text string) {
+	s.errors.Add(1)
+	s.codes.count(text, true)
 }
 
 // Errors returns the sorted error codes seen since the last Reset, and their counts.
@@ -116,11 +122,15 @@ type errorCodes struct {
 	totals [len(knownCodes) + 1]int64 // guarded by mu; since startup, by codeIndex
 }
 
-func (w *errorCodes) count(text string) {
+func (w *errorCodes) count(text string, asOther bool) {
 	word, _, _ := strings.Cut(text, " ")
+	total := codeIndex(word)
+	if asOther {
+		total = len(knownCodes)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.totals[codeIndex(word)]++
+	w.totals[total]++
 	if w.counts == nil {
 		w.counts = make(map[string]int64)
 	}
