@@ -51,6 +51,7 @@ func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
 				}
 			}
 			s.describeSettings(n)
+			n.PartialScripts = inspect.PartialScripts(s.shared.Stats, s.shared.Now())
 			n.Search, n.Tiering = s.describeSearch(), o.Tiering.Status()
 			for _, stall := range s.Exports().Stalls() {
 				n.StalledReplicas = append(n.StalledReplicas, diagnosis.StalledReplica{Address: stall.Replica, Reason: stall.Reason, Remedy: stall.Remedy})

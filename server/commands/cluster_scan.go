@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"hash/crc32"
@@ -15,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/route"
 )
 
 // Valkey's texts.
@@ -98,7 +98,7 @@ func (c *clusterScan) parseOptions(args [][]byte) error {
 				return resp.ErrSyntax
 			}
 		case "MATCH":
-			matching = patternSlots(option[1])
+			matching = route.PatternSlots(option[1])
 		case "TYPE":
 		default:
 			return resp.ErrSyntax
@@ -107,17 +107,6 @@ func (c *clusterScan) parseOptions(args [][]byte) error {
 	}
 	c.slots = shard.Range{First: max(c.slots.First, matching.First), Last: min(c.slots.Last, matching.Last)}
 	return nil
-}
-
-// patternSlots returns the slots of the keys that a pattern can match: one, if it begins with a literal hash tag.
-func patternSlots(pattern []byte) shard.Range {
-	if i := bytes.IndexAny(pattern, `*?[\`); i >= 0 {
-		pattern = pattern[:i]
-	}
-	if _, tag, _ := bytes.Cut(pattern, []byte("{")); bytes.IndexByte(tag, '}') <= 0 {
-		return shard.All()
-	}
-	return shard.Range{First: resp.Slot(pattern), Last: resp.Slot(pattern)}
 }
 
 func (c *clusterScan) parseCursor(cursor string) error {

@@ -72,10 +72,8 @@ func (b *Batch) newCaller(decl *spec.Command, args [][]byte, a *users.Account, c
 	if b.Identity.Trusted() {
 		o.caller.Permissions = credentials
 	}
-	if b.Route.CountsCrossSlot() {
-		if c := (&crossSlotCheck{script: decl}); c.scope.Add(decl, args) == nil { // otherwise it is already counted
-			o.crossSlot = c
-		}
+	if counting := b.Route.CountsCrossSlot(); counting || b.Route.ShardState().Sharded() {
+		o.reach = &scriptReach{script: decl, args: args, counting: counting}
 	}
 	if b.Tracker.scripts {
 		o.tracker = b.Tracker.client
@@ -99,7 +97,7 @@ type scriptObserver struct {
 	leader     Notifier         // set if the leader must be notified of key accesses
 	noTouch    bool             // CLIENT NO-TOUCH
 	positions  [2]spec.KeyPos   // scratch space
-	crossSlot  *crossSlotCheck  // nil unless cross-slot commands are counted
+	reach      *scriptReach     // nil unless cross-slot commands are counted, or the cluster is sharded
 
 	monitored    bool
 	monitorLines [][]byte
@@ -108,15 +106,6 @@ type scriptObserver struct {
 	moreDenials  int64 // beyond maxDenials
 	logLines     []logLine
 	lastError    string // the last error that a command returned to the script
-}
-
-// A crossSlotCheck finds the first call of a script that "cross-slot refuse" would reject.
-type crossSlotCheck struct {
-	script *spec.Command
-	scope  spec.Scope
-	err    error
-	// usesAllKeys is set by a call such as KEYS, which a plain client expects to cover all groups.
-	usesAllKeys bool
 }
 
 // A logLine is one call of redis.log.
@@ -142,8 +131,8 @@ func (o *scriptObserver) Ran(db int, args [][]byte, failure string, micros uint3
 		return
 	}
 	o.touchKeys(db, decl, args)
-	if c := o.crossSlot; c != nil && c.err == nil {
-		c.err, c.usesAllKeys = c.scope.CheckScriptCall(decl, args), c.usesAllKeys || decl.Reach.IsKeyspace() && decl.Prefix == nil
+	if o.reach != nil {
+		o.reach.observe(decl, args)
 	}
 	if o.tracker != nil && decl.Kind != spec.Write {
 		positions, _ := spec.Keys(nil, decl, args)
@@ -211,10 +200,8 @@ func (o *scriptObserver) alreadyCounted(line string) bool {
 
 // flushLogs writes the buffered entries to ACL LOG and the server log.
 func (o *scriptObserver) flushLogs() {
-	if c := o.crossSlot; c != nil && c.err != nil {
-		_ = o.batch.Route.CrossSlot(c.script, c.err) // the script has already run
-	} else if c != nil && c.usesAllKeys && o.batch.Route.IsPlain() {
-		o.batch.Route.CountNeedsOneGroup(c.script, "a script sees only the keys of its group")
+	if o.reach != nil {
+		o.batch.recordReach(o.reach)
 	}
 	for _, e := range o.denials {
 		o.batch.Identity.LogDenial(e)

@@ -1,10 +1,12 @@
 package route
 
 import (
+	"bytes"
 	"maps"
 	"sync"
 	"time"
 
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -13,12 +15,17 @@ import (
 // crossSlotLogInterval is the minimum time between log lines about the same command.
 const crossSlotLogInterval = time.Minute
 
-// crossSlotStats counts the calls that "cross-slot refuse" would reject. The maps have at most one entry per
-// declared command.
+// maxLogSubjects limits the commands and scripts that are logged separately.
+const maxLogSubjects = 1024
+
+// Wildcards holds the characters that have a special meaning in a pattern of keys.
+const Wildcards = `*?[\`
+
+// crossSlotStats counts the calls that "cross-slot refuse" would reject.
 type crossSlotStats struct {
 	mu     sync.Mutex
-	calls  map[string]int64
-	logged map[string]time.Time
+	calls  map[string]int64     // by declared command
+	logged map[string]time.Time // by declared command, and script
 }
 
 // RefusesCrossSlot reports whether commands must stay within one slot.
@@ -47,7 +54,7 @@ func (r *Route) CrossSlot(decl *spec.Command, reason error) error {
 	if decl.Reach == spec.ManySlots && decl.Prefix == nil {
 		message += ", and split with cross-slot split"
 	}
-	if calls, log := r.cfg.crossSlot.add(decl.FullName()); log {
+	if calls, log := r.cfg.crossSlot.add(decl.FullName(), ""); log {
 		r.cfg.Log.Warn(message, "command", decl.FullName(), "calls", calls, "error", reason)
 	}
 	return nil
@@ -55,9 +62,30 @@ func (r *Route) CrossSlot(decl *spec.Command, reason error) error {
 
 // CountNeedsOneGroup counts a call that the cross-slot setting never rejects, but that cannot work with several groups.
 func (r *Route) CountNeedsOneGroup(decl *spec.Command, reason string) {
-	if calls, log := r.cfg.crossSlot.add(decl.FullName()); log {
+	if calls, log := r.cfg.crossSlot.add(decl.FullName(), ""); log {
 		r.cfg.Log.Warn("command needs a single group", "command", decl.FullName(), "calls", calls, "reason", reason)
 	}
+}
+
+// CountScript is like CountNeedsOneGroup, for a script or function that decl has run. The log names each script.
+func (r *Route) CountScript(decl *spec.Command, script, reason string) {
+	if _, log := r.cfg.crossSlot.add(decl.FullName(), script); log {
+		r.cfg.Log.Warn("script needs a single group", "command", decl.FullName(), "script", script, "reason", reason)
+	}
+}
+
+// WantsOneGroup reports whether the client has asked to see only the keys of this node's group.
+func (r *Route) WantsOneGroup() bool { return r.keepLocal }
+
+// PatternSlots returns the slots of the keys that a pattern can match: one, if it begins with a literal hash tag.
+func PatternSlots(pattern []byte) shard.Range {
+	if i := bytes.IndexAny(pattern, Wildcards); i >= 0 {
+		pattern = pattern[:i]
+	}
+	if _, tag, _ := bytes.Cut(pattern, []byte("{")); bytes.IndexByte(tag, '}') <= 0 {
+		return shard.All()
+	}
+	return shard.Range{First: resp.Slot(pattern), Last: resp.Slot(pattern)}
 }
 
 // ExplainCrossSlot adds a remedy to CROSSSLOT for a client that does not know of slots. decl is nil for a command in a
@@ -83,7 +111,7 @@ func (c *Config) countLinks() {
 		return
 	}
 	for range count {
-		c.crossSlot.add(linksName)
+		c.crossSlot.add(linksName, "")
 	}
 	c.Log.Warn("compaction rules connect keys of different slots, so no group can be added", "rules", count,
 		"db", link.DB, "key", string(link.From), "other", string(link.To))
@@ -97,15 +125,20 @@ func (r *Route) CrossSlotCalls() map[string]int64 {
 	return maps.Clone(s.calls)
 }
 
-func (s *crossSlotStats) add(name string) (calls int64, log bool) {
+// add counts a call of the named command, which has run script unless that is empty.
+func (s *crossSlotStats) add(name, script string) (calls int64, log bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.calls == nil {
 		s.calls, s.logged = map[string]int64{}, map[string]time.Time{}
 	}
 	s.calls[name]++
-	if log = time.Since(s.logged[name]) >= crossSlotLogInterval; log {
-		s.logged[name] = time.Now()
+	subject := name + " " + script
+	if _, known := s.logged[subject]; !known && len(s.logged) >= maxLogSubjects {
+		subject = name + " "
+	}
+	if log = time.Since(s.logged[subject]) >= crossSlotLogInterval; log {
+		s.logged[subject] = time.Now()
 	}
 	return s.calls[name], log
 }

@@ -30,6 +30,7 @@ func Diagnose(c Cluster) Report {
 	r.checkArchive()
 	r.checkCluster()
 	r.checkGroups()
+	r.checkPartialScripts()
 	r.checkUpgrade()
 	r.checkSettings()
 	r.checkEncryption()

@@ -12,12 +12,14 @@ type GroupHealth struct {
 	Plaintext []string `json:"plaintext,omitempty"`
 	// Diverged lists the members whose state or history differs. The group's leader counts them as down.
 	Diverged []string `json:"diverged,omitempty"`
+
+	PartialScripts []PartialScript `json:"partial_scripts,omitempty"`
 }
 
 // GroupHealth summarizes the reporter's own group.
 func (r *Report) GroupHealth() (h GroupHealth) {
 	h.OOM = slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Code == MemoryFull && f.Severity == Warning && f.Group == "" })
-	h.Plaintext = r.plaintextMembers()
+	h.Plaintext, h.PartialScripts = r.plaintextMembers(), r.partialScripts()
 	for _, m := range r.reporting() {
 		h.Encrypts = h.Encrypts || m.Node.EncryptionKey != ""
 		h.ArchiveOn = h.ArchiveOn || m.Node.Archive != nil

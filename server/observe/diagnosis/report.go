@@ -141,6 +141,8 @@ type Node struct {
 	// EncryptionKey is the ID of the key with which the node encrypts its files, if any.
 	EncryptionKey string `json:"encryption_key,omitempty"`
 
+	PartialScripts []PartialScript `json:"partial_scripts,omitempty"`
+
 	// Access is nil if the node serves no data, or runs an older binary.
 	Access *Access `json:"access,omitempty"`
 
@@ -301,6 +303,8 @@ const (
 	GroupInactive    Code = "group-inactive"
 	MovesBlocked     Code = "moves-blocked"
 
+	ScriptSeesOneGroup Code = "script-sees-one-group"
+
 	RecoveryPoint Code = "recovery-point"
 	LearnerMemory Code = "learner-memory"
 	VoterMemory   Code = "voter-memory"
@@ -323,6 +327,7 @@ var Codes = []Code{
 	UsersDiffer, UsersStale, SettingOverridden, SettingIgnored, PartlyEncrypted, AuditLogLoss, SearchIndex,
 	NoQuorum, NoLeader, NodeDown, NodeRemoved, Partition, Diverged, Lagging, SlowEntry, DiskHung, DiskSlow, DiskFull,
 	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ArchiveGap, ImportOpen, MixedVersion, FewVoters,
+	ScriptSeesOneGroup,
 	GroupUnreachable, GroupInactive, MovesBlocked, RecoveryPoint, LearnerMemory, UpgradePending, NodeRetired, NotRetired,
 	TwoPrimaries, ReplicaStalled, VoterMemory,
 }

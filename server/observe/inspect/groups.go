@@ -3,10 +3,12 @@ package inspect
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/server/observe/stats"
 )
 
 // healthTimeout allows for another group's diagnosis during a partition.
@@ -15,6 +17,14 @@ const healthTimeout = 2*queryTimeout + probeTimeout
 func (in *Inspector) handleHealth(context.Context, api.Empty) (diagnosis.GroupHealth, error) {
 	r := in.DiagnoseGroup()
 	return r.GroupHealth(), nil
+}
+
+// PartialScripts returns the scripts that have recently seen only one group, for the node's report.
+func PartialScripts(s *stats.Stats, now time.Time) (scripts []diagnosis.PartialScript) {
+	for _, p := range s.PartialScripts.Recent(now) {
+		scripts = append(scripts, diagnosis.PartialScript{Name: p.Name, Command: p.Command, Calls: p.Calls})
+	}
+	return scripts
 }
 
 // listGroups returns all groups, with the health of the other active groups.

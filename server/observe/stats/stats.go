@@ -24,6 +24,8 @@ type Stats struct {
 	EvictedClients    atomic.Int64 // disconnects for lack of memory
 	errors            atomic.Int64 // error replies
 
+	PartialScripts PartialScripts // since the last Reset
+
 	commands commands
 	reads    Command   // all reads, with the latency of their whole batch
 	writes   histogram // likewise
@@ -95,6 +97,7 @@ func (s *Stats) Reset(k Keyspace) {
 	s.mu.Unlock()
 	s.commands.reset()
 	s.codes.reset()
+	s.PartialScripts.reset()
 }
 
 // Error counts an error reply under its code, the first word of text.
