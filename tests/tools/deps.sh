@@ -136,6 +136,8 @@ nightly)
 	packaging
 	debian g++ libhnswlib-dev linux-perf
 	servers kvrocks=2.14.0
+	# The Celery that tests/programs runs on several groups.
+	conda celery celery=5.6 redis-py=6.4 python=3.12
 	# A real S3 server, for tests/harness/s3.
 	conda seaweedfs seaweedfs=4.18
 	;;

@@ -8,6 +8,9 @@ import celery
 app = celery.Celery("shop", broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
 # A message that nobody confirms for two seconds goes to another worker.
 app.conf.broker_transport_options = {"visibility_timeout": 2}
+if prefix := os.environ.get("KEY_PREFIX"):
+    app.conf.broker_transport_options["global_keyprefix"] = prefix
+    app.conf.result_backend_transport_options = {"global_keyprefix": prefix}
 
 
 @app.task
