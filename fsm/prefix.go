@@ -47,7 +47,7 @@ func (a *applier) runBuiltin(c *dispatch.Command, db int, cmd *entry.Command, w 
 	run := func(w *resp.Writer) error {
 		wrapped := entry.Command{Args: args, Caller: cmd.Caller}
 		err := a.runInner(inner, db, &wrapped, w)
-		cmd.ScriptError, ran = wrapped.ScriptError, true
+		cmd.ScriptError, cmd.SawOOM, ran = wrapped.ScriptError, wrapped.SawOOM, true
 		return err
 	}
 	if c.Name == generic.NameFence {

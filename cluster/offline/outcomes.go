@@ -79,6 +79,7 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 		_, isChunk := chunk.Of(p)
 		applied, deferred := cut.Defers(b, i)
 		for j := range p.Commands {
+			ours := j < len(replies) && !p.Commands[j].ScriptError // a script's own error may have any text
 			switch {
 			case p.Chain != 0 && p.Commands[j].Unserved:
 				if !stopped[p.Chain] && foundNoData(m, p, j) {
@@ -88,17 +89,17 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 					out.notRun = append(out.notRun, commandPosition{i, j})
 				}
 				stopped[p.Chain] = true
-			case !ran, p.Commands[j].Postponed, deferred && j >= applied, j < len(replies) && isRejection(replies[j]) && !p.Commands[j].RolledBack:
+			case !ran, p.Commands[j].Postponed, deferred && j >= applied, ours && isRejection(replies[j]) && !p.Commands[j].RolledBack:
 				out.notRun = append(out.notRun, commandPosition{i, j})
 			case p.Commands[j].RolledBack:
 				out.failed++
 				out.rolledBack = append(out.rolledBack, commandPosition{i, j})
-			case !isChunk && j < len(replies) && wasDeclined(replies[j]):
+			case !isChunk && ours && wasDeclined(replies[j]):
 				out.failed++
 				out.blocked = append(out.blocked, commandPosition{i, j})
 			case j < len(replies) && replies[j].Kind == resp.KindError:
 				out.failed++
-				if bytes.HasPrefix(replies[j].Str, []byte(resp.ErrOOM)) {
+				if p.Commands[j].SawOOM || ours && bytes.HasPrefix(replies[j].Str, []byte(resp.ErrOOM)) {
 					out.outOfMemory = append(out.outOfMemory, commandPosition{i, j})
 				}
 			}

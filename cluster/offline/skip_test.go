@@ -457,3 +457,17 @@ func TestSkipKeepsRefusalsForMemory(t *testing.T) {
 		}
 	}
 }
+
+// A script may write and then return the text of a refusal. The replay must keep its writes.
+func TestSkipKeepsScriptsThatImitateRefusals(t *testing.T) {
+	t.Parallel()
+	h := newHistory(t, true)
+	bad, want := h.log(commands("SET bad 1")), "bad="
+	for i, text := range []resp.Error{resp.ErrOOM, resp.ErrOOM + "!", resp.ErrExecAbort, fsm.ErrNoScript, resp.ErrSeqTooOld} {
+		p := commands(fmt.Sprint("EVAL redis.call('SET',KEYS[1],1)return{err=ARGV[1]} 1 k", i))
+		p.Commands[0].Args = append(p.Commands[0].Args, []byte(text))
+		h.log(p)
+		want += fmt.Sprintf(" k%d=1", i)
+	}
+	h.recovers(skip(bad), want)
+}

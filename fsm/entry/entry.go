@@ -108,6 +108,8 @@ type Command struct {
 	// ScriptError is set by the Machine if a script has failed with an error of its own, or if RAFT.ONCE repeats the
 	// reply of a script. The script may have written, whatever the error's text says. It is not encoded.
 	ScriptError bool
+	// SawOOM is set by the Machine if it has refused a command of the script for lack of memory. It is not encoded.
+	SawOOM bool
 	// Unserved is set by the Machine if the command had no effect because its slot is moving or belongs
 	// to another group, or because its chain has stopped. A transaction has it on its first command. It is not encoded.
 	Unserved bool

@@ -197,6 +197,7 @@ func (h *host) checkAllowed(c *dispatch.Command, args [][]byte, f script.Flags) 
 		return resp.ErrImporting
 	}
 	if c.Flags&spec.DenyOOM != 0 && h.full() && !h.wrote && f&script.AllowOOM == 0 {
+		h.Client.SawOOM = true
 		return resp.ErrOOM
 	}
 	if c.Group == spec.Stream && h.Version < feature.ScriptStreams && c.WouldBlock(args, h.Version) {
