@@ -243,7 +243,7 @@ var rules = []rule{
 	{"cmd/internal/keys", []string{"cluster/sys/atomicfile", "cmd/internal/admin", "cmd/internal/client", "cmd/internal/config", "cmd/internal/terminal", "server/observe/encryption"}},
 	{"cmd/internal/pitr/history", []string{"fsm/system", "server/backup/agefile", "server/backup/archive", "server/backup/store"}},
 	{"cmd/internal/pitr", []string{"cmd/internal/pitr/history", "fsm/system", "server/backup/agefile", "cmd/internal/client", "cmd/internal/config", "cmd/internal/progress", "fsm", "server/backup/archive", "server/backup/store"}},
-	{"cmd/internal/imagestyle", []string{"cmd/internal/imagestyle/*"}},
+	{"cmd/internal/imagestyle", []string{"cmd/internal/imagestyle/*", "cmd/internal/redisconf"}},
 	{"cmd/internal/imagestyle/*", []string{"cmd/internal/imagestyle/container", "cmd/internal/redisconf", "fsm/system", "resp/request"}},
 	{"cmd/internal/redisconf", []string{"fsm/system", "resp/request", "server/settings", "server/textfile"}},
 	{"cmd/internal/redisfiles", []string{"server/backup/agefile", "cluster/sys/atomicfile", "cluster/sys/uring", "cmd/internal/importer/aof", "server/backup/store"}},

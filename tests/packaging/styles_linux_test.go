@@ -57,6 +57,11 @@ var styledServices = []styledService{
 		wantUID: "999", wantLog: "following Harbor's image",
 	},
 	{
+		service: service{name: "sameersbn", redis: realredis.Redis6, password: "secret", mountAt: "/var/lib/redis", env: []string{"REDIS_PASSWORD=secret"}},
+		flags:   "--dir /var/lib/redis --save 900 1 --requirepass secret", owner: 999,
+		wantUID: "999", wantLog: "requiring the password in REDIS_PASSWORD",
+	},
+	{
 		service: service{name: "shared-env-file", redis: realredis.Redis8, env: []string{"REDIS_PASSWORD=unused"}},
 		owner:   999,
 		wantUID: "999", wantLog: "following the official image: REDIS_PASSWORD is ignored, because /data holds data",

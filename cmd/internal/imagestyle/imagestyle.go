@@ -51,8 +51,9 @@ func Decide(c *container.Container) (*Decision, error) {
 	if err != nil {
 		return nil, err
 	}
+	following := "following the official image, because " + reason
 	if chosen != nil {
-		following := fmt.Sprintf("following %s, because %s", chosen.title, reason)
+		following = fmt.Sprintf("following %s, because %s", chosen.title, reason)
 		if d.guessed {
 			following += "; if this service ran on the official image, set " + Variable + "=" + official
 		}
@@ -62,6 +63,9 @@ func Decide(c *container.Container) (*Decision, error) {
 		}
 		d.Plan, d.name, d.Ignored = *plan, chosen.name, ""
 		d.Notes = slices.Insert(d.Notes, 0, following)
+	}
+	if err := d.settlePassword(following); err != nil {
+		return nil, err
 	}
 	if c.Env[Variable] != official {
 		d.findVolumes()
@@ -74,7 +78,7 @@ func (d *Decision) choose() (chosen *style, reason string, err error) {
 	name, args := d.c.Env[Variable], d.c.OwnArgs()
 	switch i := slices.IndexFunc(styles, func(s style) bool { return s.name == name }); {
 	case name == official:
-		return nil, "", nil
+		return nil, Variable + " says so", nil
 	case i >= 0:
 		return &styles[i], "its entry point or " + Variable + " says so", nil
 	case name != "":
@@ -82,12 +86,13 @@ func (d *Decision) choose() (chosen *style, reason string, err error) {
 	case len(args) > 0 && args[0] == harbor.ConfFile && !d.c.Exists(harbor.ConfFile) && d.c.IsMounted(harbor.DataDir):
 		return &styles[len(styles)-1], "the command names its " + harbor.ConfFile, nil
 	case len(args) > 0:
-		if variable := d.c.FirstSet("REDIS_PASSWORD", "REDIS_PASSWORD_FILE", "VALKEY_PASSWORD", "VALKEY_PASSWORD_FILE", "REDIS_ARGS"); variable != "" {
-			d.Ignored = variable + " is ignored, as in every Redis image, because the command starts the server with its own arguments"
+		const reason = "the command starts the server with its own arguments"
+		if d.c.Env["REDIS_ARGS"] != "" {
+			d.Ignored = "REDIS_ARGS is ignored, as in Redis Stack's image, because " + reason
 		}
-		return nil, "", nil
+		return nil, reason, nil
 	}
-	var best container.Evidence
+	best := container.Evidence{Reason: "nothing points to another image"}
 	for i, s := range styles {
 		if s.recognize == nil {
 			continue
@@ -126,8 +131,12 @@ func (d *Decision) CheckFirstStart(dir string, loads bool) error {
 		switch {
 		case other == filepath.Clean(dir):
 		case !loads:
+			var caution string
+			if variable := d.c.FirstSet(passwordVariables...); variable != "" {
+				caution = "; in either case set RAFTKV_REQUIREPASS, because the official image ignores " + variable
+			}
 			return fmt.Errorf("%s holds data, but the node would start empty in %s: mount that data at %[2]s, or move it away; "+
-				"to follow the official image and use %s, set %s=%s", other, dir, container.DataDir, Variable, official)
+				"to follow the official image and use %s, set %s=%s%s", other, dir, container.DataDir, Variable, official, caution)
 		case d.guessed && other == container.DataDir:
 			return fmt.Errorf("both %s and %s hold data: set %s=%s to use the first, or %[3]s=%[5]s to use the second", dir, other, Variable, d.name, official)
 		}

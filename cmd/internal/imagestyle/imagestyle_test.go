@@ -2,6 +2,7 @@ package imagestyle
 
 import (
 	"fmt"
+	"io/fs"
 	"strings"
 	"syscall"
 	"testing"
@@ -11,7 +12,7 @@ import (
 )
 
 // describe returns a container. The items of text are separated by commas and spaces. Each is a variable,
-// "mount PATH", "file PATH [CONTENT]" or "args ...". /data is an anonymous volume unless it is mounted.
+// "mount PATH", "file PATH [CONTENT]", "dir PATH" or "args ...". /data is an anonymous volume unless it is mounted.
 func describe(text string) *container.Container {
 	root, table := fstest.MapFS{}, "1 0 0:1 / / rw\n2 1 8:1 /docker/volumes/"+strings.Repeat("a", 64)+"/_data /data rw\n"
 	environ, args := []string{"PATH=/bin", "HOSTNAME=h", "RAFTKV_DROP_IN=yes"}, []string(nil)
@@ -22,6 +23,8 @@ func describe(text string) *container.Container {
 		case "file":
 			name, content, _ := strings.Cut(rest, " ")
 			root[name[1:]] = &fstest.MapFile{Data: []byte(content + "\n"), Sys: &syscall.Stat_t{Uid: 1234}}
+		case "dir":
+			root[rest[1:]] = &fstest.MapFile{Mode: fs.ModeDir}
 		case "args":
 			args = strings.Fields(rest)
 		default:
@@ -61,6 +64,7 @@ func TestChoice(t *testing.T) {
 		"REDIS_PASSWORD=p, REDIS_ARGS=--requirepass p":                           "redis-stack in /data",
 		"REDIS_PASSWORD=p, REDIS_ARGS=--appendonly yes":                          "bitnami in /data",
 		"REDIS_PASSWORD=p, file /var/lib/redis/dump.rdb":                         "harbor in /var/lib/redis",
+		"REDIS_PASSWORD=p, mount /var/lib/redis":                                 "harbor in /var/lib/redis",
 		"VALKEY_PASSWORD=p, mount /bitnami":                                      "bitnami in /bitnami/valkey/data",
 		"VALKEY_PASSWORD=p, VALKEY_EXTRA_FLAGS=--hz 5, args --hz 5":              "bitnami in /data",
 		"VALKEY_EXTRA_FLAGS=--hz 5, args --hz 5":                                 "official",
@@ -163,6 +167,7 @@ func TestFirstStart(t *testing.T) {
 		{"file /bitnami/redis/data/dump.rdb, args --hz 5", "/data", true, "<nil>"},
 		{"file /bitnami/redis/data/dump.rdb, DROP_IN_STYLE=official", "/data", false, "<nil>"},
 		{"file /var/lib/redis/data/dump.rdb, REDIS_PASSWORD=p", "/data", false, "would start empty"},
+		{"file /var/lib/redis/dump.rdb, REDIS_PASSWORD=p, args --hz 5", "/data", false, "set RAFTKV_REQUIREPASS"},
 		{"file /var/lib/redis-stack/dump.rdb", "/data", false, "would start empty"},
 		{"file /data/dump.rdb, args --dir /data/second", "/data/second", false, "<nil>"},
 		{"REDIS_PASSWORD=p, mount /bitnami, file /data/dump.rdb", bitnamiDir, false, "would start empty"},

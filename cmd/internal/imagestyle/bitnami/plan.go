@@ -2,7 +2,6 @@ package bitnami
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -63,7 +62,7 @@ func Plan(c *container.Container) (*container.Plan, error) {
 	}
 	p.setDir()
 	p.Set(source, "protected-mode", "yes")
-	if c.Exists(p.mountedConf()) { // it replaces the variables
+	if c.HasFile(p.mountedConf()) { // it replaces the variables
 		p.Set(source, "include", p.mountedConf())
 	} else if err := p.setVariables(); err != nil {
 		return nil, err
@@ -81,12 +80,11 @@ func (p *planner) readVariables() error {
 	}
 	for _, name := range names {
 		value := p.c.Env[name]
-		if file := p.c.Env[name+"_FILE"]; file != "" {
-			text, err := p.c.ReadFile(file)
-			if err != nil {
-				return fmt.Errorf("%s_FILE: cannot read %q: %w", name, file, cmp.Or(errors.Unwrap(err), err))
+		if p.c.Env[name+"_FILE"] != "" {
+			var err error
+			if value, err = p.c.ReadValue(name + "_FILE"); err != nil {
+				return err
 			}
-			value = strings.TrimRight(text, "\r\n")
 		}
 		if value != "" {
 			p.values[name] = value
@@ -255,7 +253,7 @@ func (p *planner) noteUnused() {
 		return
 	}
 	why := "with these settings"
-	if p.c.Exists(p.mountedConf()) {
+	if p.c.HasFile(p.mountedConf()) {
 		why = "because " + p.mountedConf() + " exists"
 	}
 	p.Notes = append(p.Notes, "as in Bitnami's image, these variables have no effect "+why+": "+strings.Join(unused, ", "))

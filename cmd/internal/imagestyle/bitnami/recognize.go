@@ -49,6 +49,22 @@ func Recognize(c *container.Container) container.Evidence {
 	return p.weighVariables(c)
 }
 
+// WouldEnforce returns evidence that the image that reads a password variable ran in c and enforced it, or "". The
+// variable itself is no evidence, because env files are shared.
+func WouldEnforce(c *container.Container, variable string) string {
+	p := redis
+	if strings.HasPrefix(variable, valkey.variable("")) {
+		p = valkey
+	}
+	if c.HasFile(p.mountedConf()) {
+		return ""
+	}
+	if server := c.FirstSet(p.serverVariable(c), allowEmpty, allowEmpty+"_FILE"); server != "" {
+		return server + " is set, as for Bitnami's image"
+	}
+	return p.pathInUse(c)
+}
+
 // productOf tells the two images apart, by the strongest evidence first.
 func productOf(c *container.Container) product {
 	for _, isUsed := range []func(product) bool{
@@ -118,12 +134,12 @@ func (p product) weighVariables(c *container.Container) container.Evidence {
 		return against(container.DataDir + " holds data, and Bitnami's images do not write there")
 	case server != "":
 		return container.Evidence{Strength: container.Likely, Reason: server + " is set"}
-	case c.Env[password] == "null":
+	case c.Env[password] == container.NoPassword:
 		return against("its value is null, which means no password in an application's env file")
 	case c.HasOwnVolume() && sharesEnvFile(c):
 		return against("the service has a volume at " + container.DataDir + " and the variables of other programs")
 	}
-	return container.Evidence{Strength: container.Likely, Reason: login + " is set and nothing points to the official image"}
+	return container.Evidence{Strength: container.Weak, Reason: login + " is set and nothing points to the official image"}
 }
 
 // expectedVariable matches the variables that a Redis container has without a shared env file: those of

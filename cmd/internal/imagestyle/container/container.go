@@ -3,7 +3,9 @@
 package container
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"path"
 	"regexp"
@@ -14,6 +16,9 @@ import (
 
 // DataDir is the volume of the official Redis image and of the drop-in image.
 const DataDir = "/data"
+
+// NoPassword is the value with which an application's env file says that there is no password.
+const NoPassword = "null"
 
 // Container is the state of a container before its server starts. All paths are absolute.
 type Container struct {
@@ -132,6 +137,22 @@ func (c *Container) dataIn(dir string) (fs.FileInfo, error) {
 func (c *Container) Exists(name string) bool {
 	_, err := fs.Stat(c.root, relative(name))
 	return err == nil || errors.Is(err, fs.ErrPermission)
+}
+
+// HasFile is like Exists, but reports false for a directory. Docker mounts an empty directory in place of a file that
+// the host lacks.
+func (c *Container) HasFile(name string) bool {
+	info, err := fs.Stat(c.root, relative(name))
+	return err == nil && !info.IsDir() || errors.Is(err, fs.ErrPermission)
+}
+
+// ReadValue returns the content of the file that a variable names, without the final line break.
+func (c *Container) ReadValue(variable string) (string, error) {
+	text, err := c.ReadFile(c.Env[variable])
+	if err != nil {
+		return "", fmt.Errorf("%s: cannot read %q: %w", variable, c.Env[variable], cmp.Or(errors.Unwrap(err), err))
+	}
+	return strings.TrimRight(text, "\r\n"), nil
 }
 
 // ReadFile returns the content of a file.

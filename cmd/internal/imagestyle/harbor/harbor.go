@@ -1,5 +1,5 @@
 // Package harbor recognizes and follows Harbor's Redis and Valkey images. They read no variables, and
-// keep their data in /var/lib/redis.
+// keep their data in /var/lib/redis. So does sameersbn's image, which enforces REDIS_PASSWORD.
 package harbor
 
 import (
@@ -17,13 +17,16 @@ const source = "Harbor's image"
 // Recognize returns the evidence that c replaces one of Harbor's images. Services on the official
 // image often mount DataDir by mistake, and leave it empty.
 func Recognize(c *container.Container) container.Evidence {
+	const mounted = "a volume is mounted at " + DataDir
 	switch {
 	case c.HoldsData(DataDir):
 		return container.Evidence{Strength: container.Certain, Reason: DataDir + " holds data"}
-	case c.IsMounted(DataDir) && !c.HoldsData(container.DataDir) && !c.HasOwnVolume():
-		return container.Evidence{Strength: container.Weak, Reason: "a volume is mounted at " + DataDir}
+	case !c.IsMounted(DataDir) || c.HoldsData(container.DataDir) || c.HasOwnVolume():
+		return container.Evidence{}
+	case c.Env["REDIS_PASSWORD"] != "": // the variable alone would select Bitnami's style, which leaves this volume unused
+		return container.Evidence{Strength: container.Likely, Reason: mounted}
 	}
-	return container.Evidence{}
+	return container.Evidence{Strength: container.Weak, Reason: mounted}
 }
 
 // Plan returns the settings of the images.
