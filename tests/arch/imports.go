@@ -327,7 +327,6 @@ var owners = []struct {
 	{"filippo.io/age", []string{"cluster/keyring"}},
 	{"github.com/minio/minio-go", []string{"server/backup/store"}},
 	{"github.com/aws/aws-sdk-go-v2", []string{"server/backup/store"}},
-	{"gopkg.in/ini.v1", []string{"server/backup/store"}},
 	{"github.com/johannesboyne/gofakes3", []string{"tests/harness/s3"}},
 	{"github.com/coreos/go-systemd", []string{"cmd/internal/cli"}},
 	// Release tooling, in a separate module.

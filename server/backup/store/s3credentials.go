@@ -1,14 +1,18 @@
 package store
 
 import (
+	"bytes"
 	"cmp"
+	"context"
 	"errors"
+	"fmt"
 	"os"
-	"path/filepath"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/minio/minio-go/v7/pkg/credentials"
-	"gopkg.in/ini.v1"
 
+	"github.com/raftkv/raftkv/cluster/sys/uring"
 	"github.com/raftkv/raftkv/server/textfile"
 )
 
@@ -22,10 +26,10 @@ type staticKeys struct{}
 func (staticKeys) Retrieve() (credentials.Value, error) {
 	keys, err := new(credentials.EnvAWS).RetrieveWithCredContext(nil)
 	if keys.AccessKeyID == "" && keys.SecretAccessKey == "" {
-		keys, err = readProfile()
+		return readProfile()
 	}
 	if err != nil || keys.AccessKeyID == "" || keys.SecretAccessKey == "" {
-		return credentials.Value{}, errNoKeys // a parser's error could quote a key
+		return credentials.Value{}, errNoKeys
 	}
 	return keys, nil
 }
@@ -37,30 +41,43 @@ func (k staticKeys) RetrieveWithCredContext(*credentials.CredContext) (credentia
 // IsExpired makes each request read the file again, so that keys can be rotated.
 func (staticKeys) IsExpired() bool { return true }
 
-// readProfile returns the keys of a profile in the AWS credentials file. minio-go's own provider would
-// also run credential_process and call the SSO portal.
+// readProfile returns the keys of a profile in the AWS credentials file. It uses only the SDK's parser, which contacts
+// nothing. The providers of the SDK and of minio-go would also run credential_process and call the SSO portal.
 func readProfile() (credentials.Value, error) {
-	path := os.Getenv("AWS_SHARED_CREDENTIALS_FILE")
-	if path == "" {
-		home, err := os.UserHomeDir()
-		if err != nil {
-			return credentials.Value{}, err
-		}
-		path = filepath.Join(home, ".aws", "credentials")
-	}
-	text, err := textfile.Read(path)
+	path := cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), config.DefaultSharedCredentialsFilename())
+	name := cmp.Or(os.Getenv("AWS_PROFILE"), config.DefaultSharedConfigProfile)
+	raw, err := uring.Isolated(func() ([]byte, error) { return os.ReadFile(path) })
 	if err != nil {
-		return credentials.Value{}, err
+		return credentials.Value{}, fmt.Errorf("%w (%v)", errNoKeys, err) // must not match fs.ErrNotExist, like a missing object
 	}
-	file, err := ini.Load(text)
-	if err != nil {
-		return credentials.Value{}, err
+	keys, err := parseProfile(path, name, raw)
+	if err != nil || !keys.HasKeys() { // the parser's error could quote a key
+		return credentials.Value{}, fmt.Errorf("%w (%s has no valid profile %q with both keys)", errNoKeys, path, name)
 	}
-	profile := file.Section(cmp.Or(os.Getenv("AWS_PROFILE"), "default"))
 	return credentials.Value{
-		AccessKeyID:     profile.Key("aws_access_key_id").String(),
-		SecretAccessKey: profile.Key("aws_secret_access_key").String(),
-		SessionToken:    profile.Key("aws_session_token").String(),
-		SignerType:      credentials.SignatureV4,
+		AccessKeyID: keys.AccessKeyID, SecretAccessKey: keys.SecretAccessKey, SessionToken: keys.SessionToken, SignerType: credentials.SignatureV4,
 	}, nil
+}
+
+// parseProfile parses the file at path, whose content is raw. The SDK takes only a path, and knows neither byte-order marks
+// nor UTF-16. The decoded text of such a file therefore goes through a pipe, which keeps the keys off the disk.
+func parseProfile(path, name string, raw []byte) (aws.Credentials, error) {
+	if text := textfile.Decode(raw); !bytes.Equal(text, raw) {
+		r, w, err := os.Pipe()
+		if err != nil {
+			return aws.Credentials{}, err
+		}
+		defer r.Close()
+		go func() {
+			_, _ = w.Write(text) // fails only if the parser has given up
+			w.Close()
+		}()
+		path = fmt.Sprint("/dev/fd/", r.Fd())
+	}
+	return uring.Isolated(func() (aws.Credentials, error) {
+		profile, err := config.LoadSharedConfigProfile(context.Background(), name, func(o *config.LoadSharedConfigOptions) {
+			o.CredentialsFiles, o.ConfigFiles = []string{path}, []string{} // nil would select the default file
+		})
+		return profile.Credentials, err
+	})
 }

@@ -321,3 +321,27 @@ func TestLostStaticKeysSendNothing(t *testing.T) {
 		t.Errorf("contacted %q: %v", mock.hosts, err)
 	}
 }
+
+func TestCredentialsFile(t *testing.T) {
+	const plain = "[default]\naws_access_key_id = id\naws_secret_access_key = s\n"
+	file := filepath.Join(t.TempDir(), "credentials")
+	useEnv(t, "AWS_EC2_METADATA_DISABLED=true AWS_SHARED_CREDENTIALS_FILE="+file)
+	for _, tt := range []struct{ name, text, want string }{
+		{"comment characters", strings.Replace(plain, "= s", "= s#1;2", 1), "id s#1;2"},
+		{"comment", strings.Replace(plain, "= s", "= s # old", 1), "id s"},
+		{"final backslash", strings.Replace(plain, "= id", `= id\`, 1), `id\ s`},
+		{"upper case", "[default]\nAWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=s\nAWS_SESSION_TOKEN=t=", "id s t="},
+		{"Notepad", "\ufeff" + strings.ReplaceAll(plain, "\n", "\r\n"), "id s"},
+		{"PowerShell", "\xff\xfe" + strings.Join(strings.Split(plain, ""), "\x00") + "\x00", "id s"},
+		{"longer than a pipe's buffer", "\ufeff" + strings.Repeat("# comment\n", 20_000) + plain, "id s"},
+		{"one key", "[default]\naws_secret_access_key = private\n", ""},
+		{"only a role", "[default]\nrole_arn = private\ncredential_source = Ec2InstanceMetadata\n", ""},
+	} {
+		must(t, os.WriteFile(file, []byte(tt.text), 0o600))
+		keys, err := staticKeys{}.Retrieve()
+		got := strings.TrimSpace(keys.AccessKeyID + " " + keys.SecretAccessKey + " " + keys.SessionToken)
+		if got != tt.want || errors.Is(err, errNoKeys) != (tt.want == "") || strings.Contains(fmt.Sprint(err), "private") {
+			t.Errorf("%s: got %q, %v; want %q", tt.name, got, err, tt.want)
+		}
+	}
+}
