@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -60,11 +61,16 @@ type S3 struct {
 	S3CredentialsEndpoint string `group:"backups" name:"s3-credentials-endpoint" placeholder:"URL" help:"Address of STS, the container agent or the instance metadata service (default: that source's AWS variable). See raftkv help backup."`
 }
 
-// checkLocation rejects URL schemes other than s3://, and S3 settings that would be ignored.
+// mistypedURL matches the start of a path that was probably meant as a URL, such as s3:/bucket, s3:bucket or s3//bucket.
+var mistypedURL = regexp.MustCompile(`(?i)^\s*(s3[an]?(:|;?//)|[a-z][a-z0-9+.-]*:[/\\]|arn:aws)`)
+
+// checkLocation rejects URL schemes other than s3://, mistyped URLs, and S3 settings that would be ignored.
 func (s *S3) checkLocation(what, location string) error {
 	switch scheme, _, isURL := strings.Cut(location, "://"); {
 	case isURL && scheme != "s3":
 		return Usagef("%s must be a path or s3://BUCKET/PATH, not %.20s://", what, scheme)
+	case !isURL && mistypedURL.MatchString(location):
+		return Usagef("%s starts with %.20q, like a mistyped URL: write s3://BUCKET/PATH, or start a local path with ./", what, mistypedURL.FindString(location))
 	case !isURL && s.S3Endpoint != "":
 		return Usagef("--s3-endpoint is only used if %s is s3://BUCKET/PATH", what)
 	case !isURL && s.S3Credentials != "":

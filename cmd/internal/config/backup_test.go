@@ -55,6 +55,23 @@ func TestBackupUsageErrors(t *testing.T) {
 	}
 }
 
+func TestMistypedURLIsNoDirectory(t *testing.T) {
+	for location, mistyped := range map[string]bool{
+		"s3:/bucket/path": true, "S3:/bucket": true, "s3:bucket": true, "s3//bucket": true, `s3:\\bucket`: true, "gs:/bucket": true,
+		"host:/backups": true, "arn:aws:s3:::bucket": true,
+		"./s3:/bucket": false, "/mnt/s3:/bucket": false, "s3/bucket": false, "s3-copies": false, "backup-12:30.rdb": false,
+	} {
+		_, _, ofNode := parseArgs([]string{"--node-id", "a", "--backup-to", location}, nil, nil)
+		_, _, ofBackup := ParseBackup([]string{location}, nil)
+		_, _, ofRestore := ParseRestore([]string{location, "--list"}, nil)
+		for _, err := range []error{ofNode, ofBackup, ofRestore} {
+			if (err != nil) != mistyped || mistyped && !strings.Contains(err.Error(), "mistyped URL") {
+				t.Errorf("%s: got %v, want an error: %v", location, err, mistyped)
+			}
+		}
+	}
+}
+
 func TestSubcommandsInheritS3Credentials(t *testing.T) {
 	t.Setenv("RAFTKV_S3_CREDENTIALS", "container")
 	t.Setenv("RAFTKV_S3_CREDENTIALS_ENDPOINT", "http://x.test")
