@@ -150,3 +150,9 @@ func TestPushRefuses(t *testing.T) {
 		t.Errorf("repositories: got %s, want %s", got, want)
 	}
 }
+
+// The command is in a module of its own, whose tests ./... does not reach.
+func TestPushToTokenRegistry(t *testing.T) {
+	t.Parallel()
+	output(t, exec.Command("go", "test", "-C", "../../cmd/packaging", "./push"))
+}

@@ -2,10 +2,13 @@
 // nothing, and needs neither Docker nor Helm.
 //
 // It logs in with REGISTRY_USER and REGISTRY_PASSWORD, if they are set. For each artifact it prints
-// the digest and the name, in the format of sha256sum.
+// the digest and the name, in the format of sha256sum. CHART_REPOSITORY replaces charts/raftkv, for a
+// registry that has no nested repositories.
 package main
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -60,6 +63,11 @@ func push(dir, registry string) error {
 	if password := os.Getenv("REGISTRY_PASSWORD"); password != "" {
 		login = &authn.Basic{Username: os.Getenv("REGISTRY_USER"), Password: password}
 	}
+	return upload(artifacts, login)
+}
+
+// upload writes nothing unless all tags are free or have the same content.
+func upload(artifacts []artifact, login authn.Authenticator) error {
 	for _, a := range artifacts {
 		if err := a.checkTag(login); err != nil {
 			return err
@@ -85,7 +93,7 @@ func collect(r *release, registry string) (artifacts []artifact, err error) {
 	for _, source := range []struct {
 		repository string
 		manifest   manifest
-	}{{"raftkv", minimal}, {"raftkv-drop-in", dropIn}, {"charts/raftkv", chart}} {
+	}{{"raftkv", minimal}, {"raftkv-drop-in", dropIn}, {cmp.Or(os.Getenv("CHART_REPOSITORY"), "charts/raftkv"), chart}} {
 		a := artifact{manifest: source.manifest}
 		if a.tag, err = name.NewTag(registry+"/"+source.repository+":"+r.version, name.StrictValidation); err != nil {
 			return nil, err
@@ -100,7 +108,14 @@ func collect(r *release, registry string) (artifacts []artifact, err error) {
 
 // checkTag fails if the registry has other content under the artifact's tag.
 func (a artifact) checkTag(login authn.Authenticator) error {
-	found, err := remote.Get(a.tag, remote.WithAuth(login))
+	// Ask with the scope of the upload. Some registries grant nothing for a pull from a repository that does not exist
+	// yet, and then answer 401 as for a wrong login.
+	scopes := []string{a.tag.Scope(transport.PushScope)}
+	asPusher, err := transport.NewWithContext(context.Background(), a.tag.Registry, login, transport.NewRetry(remote.DefaultTransport), scopes)
+	if err != nil {
+		return fmt.Errorf("%s: %w", a.tag, err)
+	}
+	found, err := remote.Get(a.tag, remote.WithTransport(asPusher))
 	if reply, ok := errors.AsType[*transport.Error](err); ok {
 		// Some registries answer 403 for a repository that does not exist yet. A real refusal stops the upload too.
 		if reply.StatusCode == http.StatusNotFound || reply.StatusCode == http.StatusForbidden {
