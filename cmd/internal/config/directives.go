@@ -22,7 +22,7 @@ func (s *resolver) takeRedisArgs(in Invocation, flags []*kong.Flag) (rest []stri
 		args, s.asServer = args[1:], true
 	}
 	named, onlyRedis := redisconf.IsServerName(in.Binary), onlyRedisFlags(args)
-	s.mayBeServer = named || onlyRedis
+	s.mayBeServer, s.skipDirs = named || onlyRedis, named || s.asServer
 	if !s.asServer && (!named || !onlyRedis) && !needsRedisSyntax(args, flags) {
 		return args, nil
 	}
@@ -74,7 +74,7 @@ func needsRedisSyntax(args []string, flags []*kong.Flag) bool {
 // loadDirectives translates the directives in conf, which is the text of --config if that is a
 // redis.conf, followed by those of the command line.
 func (s *resolver) loadDirectives(conf []byte, flags []*kong.Flag) error {
-	var r redisconf.Reader
+	r := redisconf.Reader{SkipDirs: s.skipDirs}
 	err := r.Add(s.preset)
 	if err == nil {
 		err = r.Parse(s.path, conf)
@@ -82,6 +82,7 @@ func (s *resolver) loadDirectives(conf []byte, flags []*kong.Flag) error {
 	if err == nil {
 		err = r.ReadCommandLine(s.commandLine, s.stdin)
 	}
+	s.skippedDirs = r.Skipped
 	kinds := directiveKinds(flags)
 	for i, d := range r.Directives {
 		isInclusion := d.FromFlag && d.File != ""

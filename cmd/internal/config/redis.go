@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cmd/internal/redisconf"
@@ -96,7 +97,16 @@ func (c *Config) applyRedis(src *resolver) error {
 	for _, name := range slices.Sorted(maps.Keys(r.Tunables)) {
 		c.Redis.Tunables = append(c.Redis.Tunables, normalizeTunable(r.Tunables[name]))
 	}
-	return c.loadUsers(r.Users)
+	for _, dir := range src.skippedDirs {
+		c.warnOfDirectory(dir)
+	}
+	return c.loadUsers(r.Users, src.skipDirs)
+}
+
+// warnOfDirectory reports a directory in the place of a configuration file.
+func (c *Config) warnOfDirectory(path string) {
+	c.Warnings = append(c.Warnings, path+" is a directory, so as in Redis it counts as an empty file and sets no password: "+
+		"Docker mounts an empty directory if the host lacks the file")
 }
 
 // applyListeners applies port, tls-port and bind, unless resp-addr takes precedence.
@@ -216,14 +226,16 @@ func normalizeTunable(d redisconf.Directive) redisconf.Directive {
 	return d
 }
 
-// loadUsers collects the users of the directives and of the ACL file.
-func (c *Config) loadUsers(users []redisconf.Directive) error {
+// loadUsers collects the users of the directives and of the ACL file. skipDir is as redisconf.Reader.SkipDirs.
+func (c *Config) loadUsers(users []redisconf.Directive, skipDir bool) error {
 	if c.ACLFile != "" {
 		more, err := redisconf.ReadUsers(c.ACLFile)
-		if err != nil {
+		switch {
+		case skipDir && errors.Is(err, syscall.EISDIR):
+			c.warnOfDirectory(c.ACLFile)
+		case err != nil:
 			return Usagef("--aclfile: %v", err)
-		}
-		if len(more) == 0 {
+		case len(more) == 0:
 			c.Warnings = append(c.Warnings, "aclfile "+c.ACLFile+" defines no users")
 		}
 		users = append(users, more...)

@@ -295,3 +295,18 @@ func TestHarmlessTuningIsAccepted(t *testing.T) {
 		}
 	}
 }
+
+func TestDirectoryInPlaceOfFile(t *testing.T) {
+	inDir(t, map[string]string{"mounted.conf/.keep": ""})
+	for _, args := range []string{"mounted.conf", "--include mounted.conf", "--aclfile mounted.conf"} {
+		c, _, err := ParseInvocation(invoke("redis-server " + args))
+		if err != nil {
+			t.Errorf("%s: %v", args, err)
+		} else if !strings.Contains(fmt.Sprint(c.Warnings), "mounted.conf is a directory") {
+			t.Errorf("%s: got the warnings %q", args, c.Warnings)
+		}
+		if _, _, err := ParseInvocation(invoke("raftkv " + args)); !strings.Contains(fmt.Sprint(err), "is a directory") {
+			t.Errorf("raftkv %s: got %v, want an error", args, err)
+		}
+	}
+}

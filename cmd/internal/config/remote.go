@@ -112,7 +112,7 @@ func checkConfigFile(path string) error {
 // defaultPassword returns the default user's password, or "" if there is none or only its hash.
 func (c *Config) defaultPassword(src *resolver, flags []*kong.Flag) (Secret, error) {
 	flags = onlyFlag(flags, "requirepass")
-	if err := cmp.Or(c.readSecrets(src, flags), c.trimSecrets(), c.loadUsers(src.redis.Users)); err != nil {
+	if err := cmp.Or(c.readSecrets(src, flags), c.trimSecrets(), c.loadUsers(src.redis.Users, src.skipDirs)); err != nil {
 		return "", err
 	}
 	password := c.RequirePass

@@ -34,6 +34,8 @@ type resolver struct {
 
 	commandLine redisconf.CommandLine // the arguments, if they need redis-server's syntax
 	preset      []redisconf.Directive // see Invocation
+	skipDirs    bool                  // the node runs under the name of Redis's or Valkey's server; see redisconf.Reader
+	skippedDirs []string
 	stdin       io.Reader
 	redis       *redisconf.Config // the directives of commandLine and of a redis.conf; set by load
 	announcedBy string            // the directive that has set resp-advertise, if any

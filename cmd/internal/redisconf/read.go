@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/textfile"
@@ -60,6 +61,10 @@ func (d Directive) errorf(format string, args ...any) error {
 // zero value is ready to use. Its errors are single lines.
 type Reader struct {
 	Directives []Directive
+	// SkipDirs makes a directory count as an empty file, as in Redis. Docker mounts an empty directory in place of a file
+	// that the host lacks. Skipped lists such directories.
+	SkipDirs bool
+	Skipped  []string
 
 	dir       string        // the directory that Redis would be in now; see add
 	including []fs.FileInfo // the files being read, outermost first
@@ -184,6 +189,9 @@ func glob(pattern string) ([]string, error) {
 func (r *Reader) readFile(path string, wrap func(error) error) error {
 	text, info, err := r.load(path)
 	switch {
+	case r.SkipDirs && errors.Is(err, syscall.EISDIR):
+		r.Skipped = append(r.Skipped, path)
+		return nil
 	case err != nil:
 		return wrap(err)
 	case slices.ContainsFunc(r.including, func(outer fs.FileInfo) bool { return os.SameFile(outer, info) }):
