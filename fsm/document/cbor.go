@@ -26,8 +26,12 @@ const (
 
 // ParseCBOR decodes a document as Redis 8.8 saves it: CBOR with definite lengths, in which an array of numbers may be a
 // little-endian typed array (RFC 8746). It does not retain data.
-func ParseCBOR(data []byte) (Parsed, error) {
-	d := cborDecoder{newBuilder(len(data), nil), wire.NewCursor(data)}
+//
+// An element of an array of 16-bit or 32-bit floats becomes the number that Redis prints for it, such as 0.1. pay is
+// called first with the steps that this takes, and reports whether to go on. If pay is nil, the elements keep their
+// binary values, such as 0.10000000149011612.
+func ParseCBOR(data []byte, pay func(steps int) bool) (Parsed, error) {
+	d := cborDecoder{newBuilder(len(data), nil), wire.NewCursor(data), pay}
 	if d.value(); d.in.End() != nil {
 		return Parsed{}, errCBOR
 	}
@@ -36,7 +40,8 @@ func ParseCBOR(data []byte) (Parsed, error) {
 
 type cborDecoder struct {
 	builder
-	in wire.Cursor
+	in  wire.Cursor
+	pay func(steps int) bool
 }
 
 // head reads the start of an item. size is the length of its argument in bytes.
@@ -156,18 +161,43 @@ func (d *cborDecoder) typedArray(tag uint64) {
 		size *= 2
 	}
 	d.in.Require(major == cborBytes && slices.Contains(typedArrayTags, tag) && len(raw)%size == 0)
+	precision := d.precisionOf(tag, len(raw)/size)
 	d.container(tagArray, uint64(len(raw)/size), func() {
 		var word [8]byte
 		raw = raw[copy(word[:size], raw):]
 		switch bits, unused := binary.LittleEndian.Uint64(word[:]), 64-8*size; {
 		case tag == typedBFloat16:
-			d.float(floatFromBits(bits<<16, 4))
+			d.element(floatFromBits(bits<<16, 4), precision)
 		case tag&typedFloat != 0:
-			d.float(floatFromBits(bits, size))
+			d.element(floatFromBits(bits, size), precision)
 		case tag&typedSigned != 0:
 			d.data = appendInt(d.data, int64(bits<<unused)>>unused)
 		default:
 			d.data = appendUint(d.data, bits)
 		}
 	})
+}
+
+// precisionOf returns the precision to which the elements of a typed array are shortened, and pays for that.
+func (d *cborDecoder) precisionOf(tag uint64, count int) Precision {
+	const typedFloat16, typedFloat32 = 84, 85
+	p := Float64
+	switch {
+	case d.pay == nil:
+	case tag == typedFloat16:
+		p = Float16
+	case tag == typedBFloat16:
+		p = BFloat16
+	case tag == typedFloat32:
+		p = Float32
+	}
+	d.in.Require(p == Float64 || d.pay(count*roundingSteps))
+	return p
+}
+
+func (d *cborDecoder) element(f float64, p Precision) {
+	if isFinite(f) {
+		f = p.shorten(f)
+	}
+	d.float(f)
 }

@@ -175,7 +175,7 @@ var cborCases = []struct{ hex, want string }{
 func TestParseCBOR(t *testing.T) {
 	for _, c := range cborCases {
 		data, _ := hex.DecodeString(c.hex)
-		if got := outcome(ParseCBOR(data)); got != c.want {
+		if got := outcome(ParseCBOR(data, nil)); got != c.want {
 			t.Errorf("%s: got %s, want %s", c.hex, got, c.want)
 		}
 	}
@@ -424,7 +424,7 @@ func FuzzParseCBOR(f *testing.F) {
 		f.Add(data)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if p, err := ParseCBOR(data); err == nil {
+		if p, err := ParseCBOR(data, func(int) bool { return true }); err == nil {
 			checkStable(t, p.Value)
 		}
 	})

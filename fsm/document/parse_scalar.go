@@ -189,13 +189,15 @@ func floatSteps(f float64, d digitString) int {
 	return 12
 }
 
+// roundingSteps is the price of shortening a number to a Precision.
+const roundingSteps = 30
+
 // roundLast rounds the number at p.data[start:] to p.precision.
 func (p *parser) roundLast(start int) bool {
-	const steps = 30
 	f := p.precision.round(Value{data: p.data[start:]}.Float())
 	if !isFinite(f) {
 		return p.fail("value out of range for " + p.precision.name)
 	}
 	p.data = appendFloat(p.data[:start], p.precision.shorten(f))
-	return p.spend(steps)
+	return p.spend(roundingSteps)
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/importer/verify"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/importstep"
 )
 
@@ -49,7 +48,7 @@ func (c *comparison) restart(ctx context.Context) {
 			}
 			return slices.Index(r.w.routes, r.w.ownerOf(key))
 		},
-		Code: m.ownsSlotZero(), Refusal: (&converter{support: r.support}).refusal, Scratch: NewLocal(fsm.New()),
+		Code: m.ownsSlotZero(), Refusal: (&converter{support: r.support}).refusal, Scratch: NewLocal(r.support.newScratch()),
 		TooLarge: r.isTooLarge, Timeout: callTimeout, Hurry: c.hurry, Printf: r.out.printf,
 	}
 	for _, g := range r.w.routes {

@@ -230,6 +230,14 @@ func NewLocal(m *fsm.Machine) Local {
 	return func(args [][]byte) []byte { return applyLocally(m, 0, args) }
 }
 
+// newScratch returns a Machine in which RESTORE stores the same values as in the cluster.
+func (s support) newScratch() *fsm.Machine {
+	const firstWithAllTypes = feature.TimeSeries
+	m, version := fsm.New(), min(max(s.version, firstWithAllTypes), feature.Newest)
+	propose(m, entry.Proposal{System: true, Commands: []entry.Command{system.ClusterInit("scratch"), system.ClusterVersion(version)}})
+	return m
+}
+
 // newTrial returns a Machine in which to try commands, whatever their database.
 func newTrial() *fsm.Machine {
 	m, all := fsm.New(), system.SettingsSet(system.Value{Name: system.Databases, N: fsm.MaxDatabases})

@@ -1,8 +1,10 @@
 package json
 
 import (
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/datatype"
 	"github.com/raftkv/raftkv/fsm/document"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
@@ -62,6 +64,9 @@ func estimate(v *keyspace.View, o *rdb.Object) datatype.Estimate {
 	e := datatype.Estimate{Steps: len(data) / 16, Max: maxSizeOf(data), Typical: 2 * len(data)}
 	if o.Module.Version == cborOnly { // the parser of text charges for itself
 		e.Steps = len(data)
+		if v.ClusterVersion >= feature.ShortFloats { // a shortened element of two bytes may take nine
+			e.Max += 2 * int64(len(data))
+		}
 	}
 	return e
 }
@@ -82,7 +87,7 @@ func restore(t *keyspace.Txn, o *rdb.Object) datatype.Restorer {
 		switch {
 		case !ok:
 		case o.Module.Version == cborOnly:
-			parsed, err = document.ParseCBOR(data)
+			parsed, err = document.ParseCBOR(data, shorteningPayer(&t.View))
 		default:
 			c := newCall(&t.View, nil, nil)
 			c.allow(len(data))
@@ -92,4 +97,12 @@ func restore(t *keyspace.Txn, o *rdb.Object) datatype.Restorer {
 		return ok && err == nil && (parsed.Size() <= MaxSize || t.Offline()) // a backup must load whole
 	}
 	return datatype.Restorer{Add: add, Done: func() datatype.Value { return &Document{root: parsed.Value} }}
+}
+
+// shorteningPayer returns the second argument of document.ParseCBOR.
+func shorteningPayer(v *keyspace.View) func(steps int) bool {
+	if v.ClusterVersion < feature.ShortFloats {
+		return nil
+	}
+	return func(steps int) bool { return command.Prepay(v, steps) == nil }
 }
