@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -74,6 +75,9 @@ type ScriptStats struct {
 	Bytes   int64 // their size
 	Evicted int64 // scripts evicted from the cache since the process started
 
+	// Loaded is the accounted size of the scripts from SCRIPT LOAD, which fails above MaxLoaded.
+	Loaded, MaxLoaded int64
+
 	Libraries, Functions int
 	LibraryBytes         int64
 
@@ -88,6 +92,7 @@ func (m *Machine) Scripts() ScriptStats {
 	libraries := cache.Libraries
 	return ScriptStats{
 		Known: cache.Len(), Bytes: int64(cache.Bytes()), Evicted: cache.Evicted(),
+		Loaded: int64(cache.PinnedBytes()), MaxLoaded: script.MaxPinnedBytes,
 		Libraries: libraries.Len(), Functions: libraries.Count(), LibraryBytes: int64(libraries.Bytes()), Memory: cache.Memory(),
 	}
 }

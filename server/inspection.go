@@ -94,9 +94,12 @@ func (s *Server) counters(rep Replicator) inspect.Counters {
 			c.OOM = n
 		}
 	}
-	keys, ok := stats.ReadUnlessStuck(func() bool { return rep.SlowEntry().Index != 0 }, sh.Machine.Stats)
+	stuck := func() bool { return rep.SlowEntry().Index != 0 }
+	keys, ok := stats.ReadUnlessStuck(stuck, sh.Machine.Stats)
 	if c.Evictions = int64(keys.Evicted); !ok {
 		c.Evictions = -1
+	} else if scripts, ok := stats.ReadUnlessStuck(stuck, sh.Machine.Scripts); ok {
+		c.Memory.LoadedScripts, c.Memory.MaxLoadedScripts = scripts.Loaded, scripts.MaxLoaded
 	}
 	for _, db := range keys.Databases {
 		c.Memory.Keys += int64(db.Keys)

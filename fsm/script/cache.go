@@ -22,8 +22,8 @@ const (
 	// evicted first.
 	maxEvictable      = 500
 	maxEvictableBytes = 16 << 20
-	// maxPinnedBytes caps the scripts added by SCRIPT LOAD.
-	maxPinnedBytes = 64 << 20
+	// MaxPinnedBytes caps the scripts added by SCRIPT LOAD.
+	MaxPinnedBytes = 64 << 20
 	// scriptOverhead is the accounted overhead of a script.
 	scriptOverhead = 2048
 )
@@ -186,7 +186,7 @@ func (k *Cache) Load(text []byte, m *workmem.Meter) (*Script, error) {
 	if !cached {
 		s, err = New(text, m)
 	}
-	if err == nil && k.pinnedBytes+s.cost() > maxPinnedBytes {
+	if err == nil && k.pinnedBytes+s.cost() > MaxPinnedBytes {
 		err = resp.LimitError("ERR the loaded scripts would take more than 64 MB: SCRIPT FLUSH forgets them")
 	}
 	if err == nil && !m.MayDefine(s.memory(), k.pinnedMemory+s.memory()) {

@@ -26,6 +26,7 @@ func Diagnose(c Cluster) Report {
 	r.checkDiskLatency()
 	r.checkAccess()
 	r.checkMemory()
+	r.checkLoadedScripts()
 	r.checkBackups()
 	r.checkArchive()
 	r.checkCluster()

@@ -216,6 +216,9 @@ type Memory struct {
 	CacheSize int64 `json:"cache_size_bytes,omitempty"`
 	// Critical is set if memory is so short that a cache's writes are slowed.
 	Critical bool `json:"critical,omitempty"`
+	// LoadedScripts is the size of the scripts from SCRIPT LOAD, and MaxLoadedScripts its limit. Older binaries report neither.
+	LoadedScripts    int64 `json:"loaded_scripts_bytes,omitempty"`
+	MaxLoadedScripts int64 `json:"loaded_scripts_limit_bytes,omitempty"`
 	// Usage is zero from older binaries.
 	Usage api.MemoryUsage `json:"held_bytes,omitzero"`
 }
@@ -311,6 +314,8 @@ const (
 
 	UpgradePending Code = "upgrade-pending"
 
+	LoadedScripts Code = "loaded-scripts"
+
 	PartlyEncrypted Code = "partly-encrypted"
 
 	SearchIndex Code = "search-index"
@@ -324,7 +329,7 @@ const (
 
 // Codes lists every code.
 var Codes = []Code{
-	UsersDiffer, UsersStale, SettingOverridden, SettingIgnored, PartlyEncrypted, AuditLogLoss, SearchIndex,
+	LoadedScripts, UsersDiffer, UsersStale, SettingOverridden, SettingIgnored, PartlyEncrypted, AuditLogLoss, SearchIndex,
 	NoQuorum, NoLeader, NodeDown, NodeRemoved, Partition, Diverged, Lagging, SlowEntry, DiskHung, DiskSlow, DiskFull,
 	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ArchiveGap, ImportOpen, MixedVersion, FewVoters,
 	ScriptSeesOneGroup,
