@@ -25,6 +25,7 @@ type Setting struct {
 	Secret         bool   // the value is never shown
 	MutableInRedis bool   // for Startup: CONFIG SET accepts the current value, and otherwise names the flag
 	Why            string // for Inert: why it has no effect, or why some values are rejected
+	SavesMemory    bool   // for Inert: another value than the default makes Redis use less memory; see MemoryWarning
 	Since          uint64 // for Cluster: the cluster version that added it
 
 	// field returns a pointer to the field that holds the value, of a type that Settings.Set knows.
@@ -146,6 +147,14 @@ func (d *Setting) FlagType() Type {
 
 // WhyNoEffect returns the reason why an Inert or Constant setting has no effect.
 func (d *Setting) WhyNoEffect() string { return cmp.Or(d.Why, whyInternal) }
+
+// MemoryWarning returns a warning if Redis saves memory with the given value of an Inert setting, or else "".
+func (d *Setting) MemoryWarning(value string) string {
+	if !d.SavesMemory || value == "" || value == d.Default {
+		return ""
+	}
+	return d.Name + " has no effect, so the data may take more memory than in Redis: " + d.Why
+}
 
 // Parse validates a value for CONFIG SET and returns it in canonical form.
 func (d *Setting) Parse(value string) (canonical string, err error) {

@@ -122,6 +122,11 @@ func (t *takeover) load(ctx context.Context, data redisfiles.Data) error {
 	if t.files.AppendOnly && t.files.AOF() == "" {
 		t.log.Warn("appendonly is yes, but there is no append-only file: loading the RDB file, which Redis would ignore")
 	}
+	for _, d := range settings.InScope(settings.Inert) { // before the load, which may run out of memory
+		if warning := d.MemoryWarning(t.cfg.Ignored[d.Name]); warning != "" {
+			t.log.Warn(warning)
+		}
+	}
 	_, statErr := os.Lstat(t.cfg.DataDir)
 	start := time.Now()
 	keys, err := t.restore(ctx, data)

@@ -75,6 +75,13 @@ func TestFindings(t *testing.T) {
 		`"big" in database 0`, "hash fields have TTLs", "NOSCRIPT", "SET repl-backlog-size", "'slave ", "Sentinels are monitoring", "outside the sample", "!No blockers")
 }
 
+func TestSettingsThatSaveMemory(t *testing.T) {
+	s := realredis.Redis74.Listen(t)
+	check(t, at(s), 0, "!more memory")
+	do(t, s, "CONFIG SET list-compress-depth 1")
+	check(t, at(s), 0, "list-compress-depth has no effect, so the data may take more memory")
+}
+
 func TestRestrictedUsers(t *testing.T) {
 	s := realredis.Redis74.Listen(t)
 	do(t, s, "SET k v", "ACL SETUSER app on >secret ~* +@all -@dangerous", "ACL SETUSER ops on >secret ~* +@all -psync -client|pause",

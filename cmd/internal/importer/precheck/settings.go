@@ -58,6 +58,9 @@ func (s *checker) checkSettings(n *node) {
 		}
 		if _, err := p.Parse(value); err != nil && value != "" && err.Error() == p.Why {
 			s.add(note, "RaftKV rejects the value of %s: %s.", p.Name, p.Why) // omit the value, which may be a password
+		} else if warning := p.MemoryWarning(value); warning != "" {
+			s.add(action, "%s. The estimates above assume the server's memory use. To check that the data fits, "+
+				"run raftkv import --dry-run with --node on an RDB file.", warning)
 		} else {
 			inert = append(inert, p.Name)
 		}
