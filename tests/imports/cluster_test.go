@@ -108,8 +108,9 @@ func TestMoveFromARedisCluster(t *testing.T) {
 	}
 	do(t, client(t, n.RESP, 0), "FCALL seven 0", "SET late 1")
 
-	for _, i := range []int{0, 1, 3} {
-		do(t, m[i].Client, "CONFIG SET min-replicas-to-write 0")
+	start(t, nil, "--roll-back", url).wantExit(0, "Not checked: ")
+	for key, i := range map[string]int{"{f}": 0, "{b}": 1, "{a}": 3} {
+		do(t, m[i].Client, "SET "+key+"undone 1")
 	}
 	start(t, n, "--scan", "--flush", "--cut-over", url).wantExit(0, "Cut over")
 	wantSameKeys(t, n, m[0].Addr, m[1].Addr, m[3].Addr)

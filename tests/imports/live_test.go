@@ -48,7 +48,7 @@ func TestMoveFromEveryServer(t *testing.T) {
 				start(t, n, "--cut-over", url).wantExit(1, "older than Redis 7", "SCRIPT FLUSH")
 				do(t, old, "SCRIPT FLUSH", "SET still 1")
 			}
-			start(t, n, "--cut-over", url).wantExit(0, "Resuming from", "Cut over", "CONFIG SET min-replicas-to-write 0")
+			start(t, n, "--cut-over", url).wantExit(0, "Resuming from", "Cut over", "raftkv import --roll-back")
 			wantSameKeys(t, n, source.Addr)
 			wantError(t, old, "SET late 1", "NOREPLICAS")
 			if !strings.HasPrefix(info(t, old, "redis_version"), "6.") {
@@ -64,7 +64,8 @@ func TestMoveFromEveryServer(t *testing.T) {
 			first.wantExit(0, "Another process")
 
 			start(t, n, "--flush", "--cut-over", url).wantExit(1, "was already cut over")
-			do(t, old, "CONFIG SET min-replicas-to-write 0", "SET undone 1")
+			start(t, nil, "--roll-back", url).wantExit(0, "accepts writes again")
+			do(t, old, "SET undone 1")
 		})
 	}
 }
@@ -246,13 +247,15 @@ func TestServerThatRefusesPSYNC(t *testing.T) {
 		awaitSameKeys(t, n, source.Addr)
 		run.kill()
 
+		cutOver := []string{"--cut-over", url}
 		if len(flags) == len(managed) {
+			cutOver = append(cutOver, "--writers-stopped")
 			w := startWriters(t, source.Addr)
-			start(t, n, "--cut-over", url).wantExit(1, "Cannot block writes on the source", "was modified during the pass")
+			start(t, n, cutOver...).wantExit(1, "Cannot block writes on the source", "was modified during the pass")
 			w.stop()
 			do(t, old, "DEL sliding")
 		}
-		start(t, n, "--cut-over", url).wantExit(0, "Cut over")
+		start(t, n, cutOver...).wantExit(0, "Cut over")
 		wantSameKeys(t, n, source.Addr)
 		do(t, client(t, n.RESP, 0), "FCALL seven 0", "SET late 1")
 		if len(flags) < len(managed) {

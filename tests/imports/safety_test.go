@@ -18,7 +18,7 @@ func TestScanFindsDatabasesThatInfoOmits(t *testing.T) {
 	do(t, client(t, source.Addr, 15), "SET b 2")
 	url := newProxy(t, source.Addr, withoutInfo)
 	start(t, nil, "--check", url).awaitOutput("sampled: 2.")
-	start(t, n, "--cut-over", "--allow-loss", url).wantExit(0, "may be missing data (writes to the source during the pass)")
+	start(t, n, "--cut-over", "--allow-loss", url).wantExit(0, "may be missing data (writes to the source during the pass or after it)")
 	wantSameKeys(t, n, source.Addr)
 }
 

@@ -71,6 +71,9 @@ func importLive(ctx context.Context, cfg *config.Import, to *importer.Cluster, e
 	if source, err = withCredentials(source, cfg.SourceTLS(), "SOURCE_REDISCLI_AUTH", env); err != nil {
 		return err
 	}
+	if cfg.RollBack {
+		return importer.RollBack(ctx, source, env.stdout)
+	}
 	if cfg.Check {
 		var known precheck.Destination
 		if cfg.Node != "" || cfg.ConfigFile != "" {
@@ -87,6 +90,9 @@ func importLive(ctx context.Context, cfg *config.Import, to *importer.Cluster, e
 		}
 		return err
 	}
-	live := &importer.Live{Source: source, To: to, Out: env.stdout, Flush: cfg.Flush, Scan: cfg.Scan, CutOver: cfg.CutOver, AllowLoss: cfg.AllowLoss}
+	live := &importer.Live{
+		Source: source, To: to, Out: env.stdout, Flush: cfg.Flush, Scan: cfg.Scan,
+		CutOver: cfg.CutOver, AllowLoss: cfg.AllowLoss, WritersStopped: cfg.WritersStopped,
+	}
 	return live.Run(ctx)
 }

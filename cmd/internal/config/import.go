@@ -20,11 +20,13 @@ type Import struct {
 	Force        bool   `group:"import" help:"Files only: do not check that the data fits. Keys may be evicted, or the import may fail halfway."`
 	Encryption
 
-	Check     bool `group:"live" help:"Report which of the server's commands, settings and data would behave differently in RaftKV, without changing anything. Needs no cluster."`
-	CutOver   bool `group:"live" help:"Finish the import: catch up, permanently block writes on the source, and open the cluster for writes. Takes over from a running import."`
-	AllowLoss bool `group:"live" help:"Cut over even if keys or commands were skipped, or differences remain."`
-	Scan      bool `group:"live" help:"Copy with SCAN and DUMP, as for a server that refuses PSYNC."`
-	Abort     bool `group:"live" help:"Abort an unfinished import; takes no source. The cluster keeps the keys imported so far and accepts writes again."`
+	Check          bool `group:"live" help:"Report which of the server's commands, settings and data would behave differently in RaftKV, without changing anything. Needs no cluster."`
+	CutOver        bool `group:"live" help:"Finish the import: catch up, permanently block writes on the source, and open the cluster for writes. Takes over from a running import."`
+	AllowLoss      bool `group:"live" help:"Cut over even if keys or commands were skipped, or differences remain."`
+	WritersStopped bool `group:"live" help:"With --cut-over by SCAN: you have stopped all writers of a source that refuses CONFIG SET, where writes cannot be blocked."`
+	RollBack       bool `group:"live" help:"Undo a cut-over on the source, also in its configuration file, so that it accepts writes again. Needs no cluster, and copies nothing back."`
+	Scan           bool `group:"live" help:"Copy with SCAN and DUMP, as for a server that refuses PSYNC."`
+	Abort          bool `group:"live" help:"Abort an unfinished import; takes no source. The cluster keeps the keys imported so far and accepts writes again."`
 
 	Remote
 	SourceCACert string `group:"addresses" name:"source-cacert" placeholder:"FILE" type:"plain" help:"Like --cacert, for the source. The source's password can also be set in SOURCE_REDISCLI_AUTH."`
@@ -53,7 +55,7 @@ func ParseImport(args []string, out io.Writer) (c *Import, done bool, err error)
 		return c, done, err
 	}
 	forFiles := c.Replace || c.KeepExisting || c.DB != nil || c.Prefix != "" || c.DryRun
-	forServers := c.Check || c.CutOver || c.AllowLoss || c.Scan || c.SourceTLS() != ClientTLS{}
+	forServers := c.Check || c.CutOver || c.AllowLoss || c.WritersStopped || c.RollBack || c.Scan || c.SourceTLS() != ClientTLS{}
 	switch {
 	case c.Abort && (c.Source != "" || c.Flush || forFiles || forServers):
 		err = Usagef("--abort takes no source or import flags: it aborts any unfinished import on --node")
@@ -71,9 +73,13 @@ func ParseImport(args []string, out io.Writer) (c *Import, done bool, err error)
 	case c.Live() && forFiles:
 		err = Usagef("--replace, --db and --prefix are for RDB files: a running server is always copied in full")
 	case !c.Live() && forServers:
-		err = Usagef("--check, --cut-over, --allow-loss, --scan and the source's certificates are for a running server: use redis://HOST:PORT, or --dry-run to check a file")
+		err = Usagef("--check, --cut-over, --allow-loss, --scan, --writers-stopped, --roll-back and the source's certificates are for a running server: use redis://HOST:PORT, or --dry-run to check a file")
 	case c.Check && (c.CutOver || c.AllowLoss || c.Scan || c.Flush):
 		err = Usagef("--check changes nothing and cannot be combined with --cut-over, --allow-loss, --scan or --flush")
+	case c.RollBack && (c.Check || c.CutOver || c.Scan || c.Flush):
+		err = Usagef("--roll-back copies nothing and cannot be combined with --check, --cut-over, --scan or --flush")
+	case c.WritersStopped && !c.CutOver:
+		err = Usagef("--writers-stopped requires --cut-over")
 	case c.AllowLoss && !c.CutOver:
 		err = Usagef("--allow-loss requires --cut-over")
 	case c.DB != nil && (*c.DB < 0 || *c.DB >= entry.MaxDatabases):

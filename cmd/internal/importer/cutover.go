@@ -25,7 +25,8 @@ func (g *replicaGroup) cutOver(ctx context.Context) error {
 	for _, s := range g.followers {
 		f, err := newFence(s.control)
 		if err != nil {
-			return fmt.Errorf("%w; to cut over manually, stop all writers, wait until the import is behind by 0 B with nothing left to compare, and run raftkv import --abort", err)
+			return fmt.Errorf("%w; to cut over manually, stop all writers, wait until the import is behind by 0 B with nothing left to compare, and run raftkv import --abort; "+
+				"or stop all writers and add --scan --writers-stopped", err)
 		}
 		fences = append(fences, f)
 	}
@@ -180,7 +181,11 @@ func (l *Live) finish(closer *router, routers []*router, fences []*fence, start 
 		for _, what := range l.unchecked {
 			l.out.printf("Not checked: %s.", what)
 		}
-		l.out.printf("Cut over: the cluster %s. Writes were blocked for %s. Point your applications at the cluster now.", state, took)
+		source := fmt.Sprintf("Writes were blocked for %s", took)
+		if len(fences) == 0 {
+			source = "The source still accepts writes, and none of them will be copied"
+		}
+		l.out.printf("Cut over: the cluster %s. %s. Point your applications at the cluster now.", state, source)
 	}
 	for _, f := range fences {
 		f.persist(l.out)

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -14,10 +15,19 @@ import (
 // The source is fenced by raising min-replicas-to-write. A master refuses writes while it has fewer
 // replicas than that; since Redis 7 this includes writes from scripts. Unlike CLIENT PAUSE the
 // setting does not expire, and unlike REPLICAOF it leaves the data intact.
+//
+// The raised values encode the original ones, so that a rollback needs nothing but the source. A count of N becomes
+// N9999, and 0 becomes 9999. A min-replicas-max-lag of 0, which would disable the count, becomes lagForZero.
 const (
 	minReplicas = "min-replicas-to-write"
-	fenceValue  = "9999"
+	fenceSuffix = "9999"
+	lagForZero  = "99990"
 )
+
+// rollBackCommand is the command that removes a fence.
+const rollBackCommand = "raftkv import --roll-back SOURCE-URL"
+
+func isFence(count string) bool { return strings.HasSuffix(count, fenceSuffix) }
 
 // pauseTimeout is the duration of the CLIENT PAUSE. If this process dies mid-pause, the master
 // resumes writes after that time.
@@ -26,8 +36,8 @@ const pauseTimeout = 10 * time.Second
 // fence blocks writes on one master.
 type fence struct {
 	c *client.Conn
-	// The server's names for min-replicas-to-write and min-replicas-max-lag, and their original
-	// values.
+	// The server's names for min-replicas-to-write and min-replicas-max-lag, and their values
+	// before this process changed them.
 	countSetting, lagSetting string
 	oldCount, oldLag         string
 	replicas                 []string
@@ -46,16 +56,7 @@ func newFence(c *client.Conn) (*fence, error) {
 		return nil, fmt.Errorf("%s is a replica, so writes cannot be blocked there: import from its master", c.Address)
 	}
 	f := fenceFor(c, info)
-	for _, word := range []string{"replicas", "slaves"} { // "slaves" before Redis 5
-		if f.oldCount == "" && err == nil {
-			f.countSetting, f.lagSetting = "min-"+word+"-to-write", "min-"+word+"-max-lag"
-			f.oldCount, err = configGet(c, f.countSetting)
-		}
-	}
-	if err == nil {
-		f.oldLag, err = configGet(c, f.lagSetting)
-	}
-	if err == nil {
+	if err = f.readSettings(); err == nil {
 		_, err = c.Do("CONFIG", "SET", f.countSetting, f.oldCount)
 	}
 	if err != nil {
@@ -74,6 +75,28 @@ func newFence(c *client.Conn) (*fence, error) {
 func fenceFor(c *client.Conn, info map[string]string) *fence {
 	scripts, _ := strconv.Atoi(info["number_of_cached_scripts"])
 	return &fence{c: c, scriptsBypass: isBeforeRedis7(info), hasScripts: scripts > 0}
+}
+
+// readSettings fills in the names and values of the settings.
+func (f *fence) readSettings() (err error) {
+	for _, word := range []string{"replicas", "slaves"} { // "slaves" before Redis 5
+		if f.oldCount == "" && err == nil {
+			f.countSetting, f.lagSetting = "min-"+word+"-to-write", "min-"+word+"-max-lag"
+			f.oldCount, err = configGet(f.c, f.countSetting)
+		}
+	}
+	if err == nil {
+		f.oldLag, err = configGet(f.c, f.lagSetting)
+	}
+	return err
+}
+
+// raisedCount returns the value of min-replicas-to-write while the fence is in place.
+func (f *fence) raisedCount() string {
+	if isFence(f.oldCount) {
+		return f.oldCount
+	}
+	return strings.TrimPrefix(f.oldCount, "0") + fenceSuffix
 }
 
 func isBeforeRedis7(info map[string]string) bool {
@@ -95,7 +118,7 @@ func wasCutOver(ctx context.Context, m master) bool {
 	}
 	defer c.Close()
 	settings, _ := c.Do("CONFIG", "GET", "min-*-to-write")
-	return len(settings.Elems) > 1 && settings.Elems[1].Text() == fenceValue
+	return len(settings.Elems) > 1 && isFence(settings.Elems[1].Text())
 }
 
 // pause makes writers wait instead of failing, so that they do not notice an aborted cut-over.
@@ -111,9 +134,9 @@ func (f *fence) pause() error {
 // raise makes the master refuse all writes.
 func (f *fence) raise() error {
 	f.raised = true
-	_, err := f.c.Do("CONFIG", "SET", f.countSetting, fenceValue)
-	if err == nil && f.oldLag == "0" { // a max lag of 0 disables min-replicas-to-write
-		_, err = f.c.Do("CONFIG", "SET", f.lagSetting, "10")
+	_, err := f.c.Do("CONFIG", "SET", f.countSetting, f.raisedCount())
+	if err == nil && f.oldLag == "0" {
+		_, err = f.c.Do("CONFIG", "SET", f.lagSetting, lagForZero)
 	}
 	return err
 }
@@ -135,7 +158,7 @@ func (f *fence) verify() error {
 		return fmt.Errorf("%s has failed over", f.c.Address)
 	}
 	count, err := configGet(f.c, f.countSetting)
-	if err == nil && count != fenceValue {
+	if err == nil && count != f.raisedCount() {
 		return fmt.Errorf("%s accepts writes again: %s was changed by another client", f.c.Address, f.countSetting)
 	}
 	return err
@@ -145,8 +168,8 @@ func (f *fence) verify() error {
 // accepts writes again. A fence from an earlier cut-over is never removed, because the cluster may
 // already be accepting writes.
 func (f *fence) undo(out *reporter, keepFence bool) (open bool) {
-	if keepFence = keepFence && f.raised || f.oldCount == fenceValue; keepFence {
-		out.printf("%s still refuses writes, because another cut-over may depend on it. If there is none, run this on the source: %s", f.c.Address, f.undoCommand())
+	if keepFence = keepFence && f.raised || isFence(f.oldCount); keepFence {
+		out.printf("%s still refuses writes, because another cut-over may depend on it. If there is none, run %s.", f.c.Address, rollBackCommand)
 	}
 	if !f.raised && !f.paused {
 		return !keepFence
@@ -158,30 +181,34 @@ func (f *fence) undo(out *reporter, keepFence bool) (open bool) {
 	}
 	var err error
 	if f.raised && !keepFence {
-		if _, err = f.c.Do("CONFIG", "SET", f.countSetting, f.oldCount); err == nil {
-			_, err = f.c.Do("CONFIG", "SET", f.lagSetting, f.oldLag)
-		}
+		err = f.lower()
 	}
 	if f.unpause(); err != nil {
-		out.printf("%s may still refuse writes (%v). To allow them, run this on the source: %s", f.c.Address, err, f.undoCommand())
+		out.printf("%s may still refuse writes (%v). To allow them, run %s.", f.c.Address, err, rollBackCommand)
 	}
 	return err == nil && !keepFence
 }
 
-func (f *fence) undoCommand() string {
-	if f.oldCount == fenceValue {
-		return "CONFIG SET " + f.countSetting + " 0"
+// lower restores the settings that the master had before any cut-over. The count is last, because it marks the fence.
+func (f *fence) lower() error {
+	count, lag := cmp.Or(strings.TrimSuffix(f.oldCount, fenceSuffix), "0"), f.oldLag
+	if lag == lagForZero {
+		lag = "0"
 	}
-	return "CONFIG SET " + f.countSetting + " " + f.oldCount
+	_, err := f.c.Do("CONFIG", "SET", f.lagSetting, lag)
+	if err == nil {
+		_, err = f.c.Do("CONFIG", "SET", f.countSetting, count)
+	}
+	return err
 }
 
 // persist makes the fence survive a restart and prints how to remove it.
 func (f *fence) persist(out *reporter) {
 	if _, err := f.c.Do("CONFIG", "REWRITE"); err != nil {
-		out.printf("%s refuses writes until it is restarted (CONFIG REWRITE: %v): add \"%s %s\" to its configuration, or stop it. To undo this, run on the source: %s",
-			f.c.Address, err, f.countSetting, fenceValue, f.undoCommand())
+		out.printf("%s refuses writes until it is restarted (CONFIG REWRITE: %v): add \"%s %s\" to its configuration, or stop it. To undo this, run %s.",
+			f.c.Address, err, f.countSetting, f.raisedCount(), rollBackCommand)
 	} else {
-		out.printf("%s now refuses writes permanently. To undo this, run on the source: %s, then CONFIG REWRITE", f.c.Address, f.undoCommand())
+		out.printf("%s now refuses writes permanently. To undo this, run %s.", f.c.Address, rollBackCommand)
 	}
 	if f.scriptsBypass {
 		out.printf("It is older than Redis 7, so scripts can still write there: shut it down once no application reads from it.")

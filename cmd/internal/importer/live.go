@@ -33,6 +33,8 @@ type Live struct {
 	// CutOver finishes the import once it has caught up, by fencing the source and opening the
 	// cluster for writes. AllowLoss permits the cut-over even if data is missing.
 	CutOver, AllowLoss bool
+	// WritersStopped permits a cut-over by SCAN from a source that cannot be fenced.
+	WritersStopped bool
 
 	out     *reporter
 	support        // of the cluster

@@ -53,8 +53,8 @@ func (l *Live) scan(ctx context.Context, s *source) error {
 	return nil
 }
 
-// cutOver runs a final pass while the source receives no writes. If the source cannot be fenced,
-// its change counter must prove that no writes occurred during the pass.
+// cutOver runs a final pass while the source receives no writes. If the source cannot be fenced, the user must
+// state that its writers are stopped. Its change counter can only refute that, because a slow writer may skip a pass.
 func (p *scanPass) cutOver(ctx context.Context) (err error) {
 	var fences []*fence
 	unfenced, start := error(nil), time.Now()
@@ -70,7 +70,9 @@ func (p *scanPass) cutOver(ctx context.Context) (err error) {
 		}
 	}
 	if unfenced != nil {
-		fences = nil
+		if fences = nil; !p.WritersStopped && !p.AllowLoss {
+			return fmt.Errorf("cannot block writes on the source (%w), so later writes there would be lost: stop all its writers, and then add --writers-stopped", unfenced)
+		}
 		p.out.printf("Cannot block writes on the source (%v). Stop all its writers and keep them stopped.", unfenced)
 	}
 	if err := p.checkScripts(fences); err != nil {
@@ -93,20 +95,16 @@ func (p *scanPass) cutOver(ctx context.Context) (err error) {
 	if p.lost = p.losses(); p.hiddenFunctions != nil {
 		p.unchecked = []string{fmt.Sprintf("the function libraries, because the source refuses FUNCTION DUMP (%v)", p.hiddenFunctions)}
 	}
-	switch after, _ := p.changeToken(); {
-	case unfenced == nil || unknown == nil && before == after:
-	case p.AllowLoss:
-		p.lost = strings.TrimPrefix(p.lost+"; writes to the source during the pass", "; ")
-	case unknown != nil:
-		return fmt.Errorf("cannot tell whether the source was modified during the pass (%w): use --allow-loss to cut over anyway", unknown)
-	default:
-		return errors.New("the source was modified during the pass: stop all its writers and rerun this command")
-	}
 	if err := p.checkLosses(p.losses()); err != nil {
 		return err
 	}
 	if err := p.w.awaitFunctions(); err != nil {
 		return err
+	}
+	if unfenced != nil {
+		if err := p.checkUnchanged(before, unknown); err != nil {
+			return err
+		}
 	}
 	raised := fences
 	fences = nil
@@ -114,6 +112,22 @@ func (p *scanPass) cutOver(ctx context.Context) (err error) {
 		g.ctx = context.WithoutCancel(ctx)
 	}
 	return p.finish(p.w, []*router{p.w}, raised, start)
+}
+
+// checkUnchanged returns an error if a source without a fence may have changed, unless the loss is allowed. before and
+// unknown are the results of changeToken at the start of the pass.
+func (p *scanPass) checkUnchanged(before string, unknown error) error {
+	switch after, _ := p.changeToken(); {
+	case p.WritersStopped && unknown == nil && before == after:
+		p.unchecked = append(p.unchecked, "writes to the source since the pass, because they cannot be blocked")
+	case p.AllowLoss:
+		p.lost = strings.TrimPrefix(p.lost+"; writes to the source during the pass or after it", "; ")
+	case unknown != nil:
+		return fmt.Errorf("cannot tell whether the source was modified during the pass (%w): use --allow-loss to cut over anyway", unknown)
+	default:
+		return errors.New("the source was modified during the pass: stop all its writers and rerun this command")
+	}
+	return nil
 }
 
 // changeToken returns a string that changes with every write to the source.

@@ -135,7 +135,7 @@ func (s *source) checkReachable(ctx context.Context) error {
 // checkNotFenced returns an error if an earlier cut-over has fenced the source.
 func (s *source) checkNotFenced(ctx context.Context) error {
 	if wasCutOver(ctx, s.masters[0]) {
-		return fmt.Errorf("%s was already cut over, so its data is stale; to import it anyway, first run on the source: CONFIG SET %s 0", s.seed, minReplicas)
+		return fmt.Errorf("%s was already cut over, so its data is stale; to import it anyway, first run %s", s.seed, rollBackCommand)
 	}
 	return nil
 }

@@ -62,7 +62,8 @@ func (s *checker) checkPermissions(n *node) {
 			"a module's command. Grant it ~* +scan +dump +pttl +pexpiretime +select +function|list.")
 	}
 	if denied("CONFIG SET", "min-replicas-to-write", "1") {
-		s.add(action, "CONFIG SET is refused, so --cut-over cannot make the server refuse writes. Allow it, or stop the writers yourself.")
+		s.add(action, "CONFIG SET is refused, so --cut-over cannot make the server refuse writes. Allow it, or stop the writers yourself "+
+			"and cut over with --scan --writers-stopped.")
 	} else if denied("CONFIG REWRITE") || len(n.info) > 0 && n.info["config_file"] == "" {
 		s.add(action, "The server cannot save its settings (CONFIG REWRITE). If it restarts after the cut-over, it will accept writes again.")
 	}
