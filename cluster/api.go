@@ -116,6 +116,13 @@ func (n *Node) LoadsAsMember(s *system.State) bool {
 // SetRequiresLogin records whether the node's configuration gives the default user a password. Call it before Start.
 func (n *Node) SetRequiresLogin(required bool) { n.state.RequiresLogin = required }
 
+// SetRebuilding sets the function that reports whether the node still rebuilds its search indexes after a start or a
+// snapshot. Its peers are not safe to stop meanwhile. replaying means that committed entries remain to be applied. The
+// function must not block.
+func (n *Node) SetRebuilding(rebuilding func(replaying bool) bool) {
+	n.state.Rebuilding.Store(&rebuilding)
+}
+
 // Settled reports whether this leader has applied everything acknowledged before its term.
 func (n *Node) Settled() bool { return n.leadership.Settled() }
 

@@ -132,6 +132,19 @@ func TestSafeToStop(t *testing.T) {
 	})
 }
 
+func TestNotSafeToStopBesideRebuild(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := trio(t)
+		n1, n2, n3 := nodes[0], nodes[1], nodes[2]
+		n3.SetRebuilding(func(bool) bool { return true })
+		wantRefusal(t, "stop", n1.SafeToStop(background(t)), "n3 is still replaying its log or rebuilding its search indexes", false)
+		must(t, n3.SafeToStop(background(t)))
+		n2.SetRebuilding(func(bool) bool { return true })
+		must(t, n2.SafeToStop(background(t))) // it answers no searches either
+		must(t, n1.Leave(background(t), "n2"))
+	})
+}
+
 func TestSafeToStopInSmallClusters(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		a, b := newNode(t, "n1"), newNode(t, "n2")

@@ -21,6 +21,13 @@ func (s *Server) SearchMemory() (used, pending int64) {
 	return s.commands.Search.Memory()
 }
 
+// TrackRebuilds starts the background task on which Rebuilding depends. Call it once the node has started.
+func (s *Server) TrackRebuilds() { s.commands.Search.TrackRebuilds() }
+
+// Rebuilding reports whether the search indexes have yet to catch up after a start or a snapshot; see
+// search.Engine.Rebuilding.
+func (s *Server) Rebuilding(replaying bool) bool { return s.commands.Search.Rebuilding(replaying) }
+
 func (s *Server) startSearch(o *Options, rep Replicator) *search.Engine {
 	sh := s.shared
 	cfg := search.Config{

@@ -21,8 +21,9 @@ func (s *Server) health(w http.ResponseWriter, _ *http.Request) {
 
 // ready handles /readyz. It succeeds if this node can serve a linearizable read: it reaches the
 // leader, the leader reaches a quorum, and all earlier writes are applied. The leader must also be
-// committing its pending entries, if it has any, and no read of a cold value may hang here. With ?voter
-// the node must be a voter, since a learner serves reads but does not count toward the quorum.
+// committing its pending entries, if it has any, no read of a cold value may hang here, and the search
+// indexes must have been rebuilt. With ?voter the node must be a voter, since a learner serves reads
+// but does not count toward the quorum.
 func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
 	defer cancel()
@@ -46,6 +47,10 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	}
 	if s.Cluster.CommitsStalled() {
 		unavailable(w, "not ready: the leader cannot commit: a majority of the voters stores none of its entries")
+		return
+	}
+	if s.Rebuilding != nil && s.Rebuilding(false) { // the barrier has ended the replay
+		unavailable(w, "not ready: this node is still rebuilding its search indexes")
 		return
 	}
 	if r.URL.Query().Has("voter") && !s.isVoter(r.Context()) {

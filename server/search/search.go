@@ -12,12 +12,10 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
-	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -64,7 +62,7 @@ type Config struct {
 	Log      *slog.Logger
 }
 
-// An Engine holds the indexes of one node. It is safe for concurrent use, and runs no goroutine while there are none.
+// An Engine holds the indexes of one node. It is safe for concurrent use, and does no work while there are none.
 type Engine struct {
 	Config
 	table      atomic.Pointer[table]
@@ -81,6 +79,7 @@ type Engine struct {
 	files      graphFiles
 	cursors    *cursors
 	replayed   atomic.Bool // a read barrier has succeeded
+	rebuilds   rebuilds
 	held       atomic.Pointer[heldSlots]
 
 	bytes         atomic.Int64 // of all indexes
@@ -104,6 +103,8 @@ func New(cfg Config) *Engine {
 	}
 	e.files = graphFiles{dir: cfg.Dir, keys: cfg.Keys, log: cfg.Log, diskFull: func() bool { return cfg.Cluster.Local().Disk.Low }}
 	e.table.Store(new(table))
+	e.rebuilds.loads.Store(1)
+	e.rebuilds.wake = make(chan struct{}, 1)
 	e.journal.budget, e.walker.e, e.walker.hungry = e.journalBudget, e, make(chan struct{}, 1)
 	e.forecaster.dataSize = cfg.Machine.Bytes
 	e.cursors = newCursors(cfg, e.unreservedRoom)
@@ -134,6 +135,7 @@ func New(cfg Config) *Engine {
 // holders may be waiting for that state.
 func (e *Engine) unload() {
 	e.journal.loseAll()
+	e.rebuilds.begin()
 	for _, x := range e.table.Load().byName {
 		x.discard()
 		notify(x.wakeLinker)
@@ -271,13 +273,8 @@ func (e *Engine) onWorker(ctx context.Context, work func()) {
 
 // awaitReplay waits until the node has caught up with its cluster for the first time, and reports whether it has.
 func (e *Engine) awaitReplay(ctx context.Context) bool {
-	const retryInterval = 100 * time.Millisecond
-	for ctx.Err() == nil && !e.replayed.Load() {
-		if _, err := e.Cluster.FollowerBarrier(ctx); err == nil {
-			e.replayed.Store(true)
-		} else {
-			sleep.For(ctx, retryInterval)
-		}
+	if !e.replayed.Load() && e.awaitBarrier(ctx) {
+		e.replayed.Store(true)
 	}
 	return e.replayed.Load()
 }

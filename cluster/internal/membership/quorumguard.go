@@ -116,10 +116,15 @@ func (g *QuorumGuard) survey(ctx context.Context, ids []string, stopped string, 
 	}
 	// A full voter soon stores nothing, so it cannot stand in for a healthy voter that stops. It still
 	// counts for the restarts and membership changes that repair full disks.
-	needsSpace := stopped != "" && !g.Peers.Progress().Short
+	// Likewise, a voter that cannot answer searches yet does not stand in for a voter that can.
+	own := g.Peers.Progress()
+	needsSpace, needsIndexes := stopped != "" && !own.Short, stopped != "" && !own.Rebuilding
 	voters := make([]quorum.Voter, len(ids))
 	for i, id := range ids {
 		voters[i] = describeVoter(id, answers[i], errs[i], *commit)
+		if needsIndexes && answers[i].Rebuilding && voters[i].Unavailable == "" {
+			voters[i].Unavailable = "is still replaying its log or rebuilding its search indexes"
+		}
 		if needsSpace && answers[i].Short {
 			voters[i].Unavailable = diskProblem
 		}

@@ -80,6 +80,8 @@ type Progress struct {
 	Priority    int        `json:",omitempty"` // for leadership
 	// Busy indicates that the node is applying a slow entry, is overtaken, hangs in a read, or is replaying its log.
 	Busy bool `json:",omitempty"`
+	// Rebuilding indicates that the node still replays its log or rebuilds its search indexes after a start or a snapshot.
+	Rebuilding bool `json:",omitempty"`
 	// Idle indicates that the node is not writing its log, term or vote. It is false from older binaries.
 	Idle bool `json:",omitempty"`
 	// SlowDisk indicates that the node's latest log writes were slow, however long ago they were.
@@ -130,6 +132,9 @@ func (p *Monitor) Progress() Progress {
 	own.Starved = slices.DeleteFunc(slices.Clone(p.Commits.Stuck()), func(id string) bool { return p.Trans.SnapshotFailures(id) > 0 })
 	own.Busy = p.Watchdog.Slow().Index != 0 || p.State.Applied.Overtaken.Load() || own.Pace.ReadHangs() ||
 		p.State.Applied.Index.Load() < p.State.Applied.Boot.Load()
+	if rebuilding := p.State.Rebuilding.Load(); rebuilding != nil && !own.Diverged { // waiting does not help a diverged node
+		own.Rebuilding = (*rebuilding)(p.State.Applied.Index.Load() < own.Commit)
+	}
 	own.LogFull = p.Disk.RejectsEntries(own.Last)
 	own.Short = own.Short || own.LogFull
 	if own.DiskFull = p.Disk.Low() || own.LogFull; own.DiskFull {

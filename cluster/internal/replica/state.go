@@ -39,6 +39,8 @@ type State struct {
 
 	Raft    atomic.Pointer[RaftNode] // nil while the node is uninitialized
 	Loading atomic.Bool              // the stored state has not been restored yet
+	// Rebuilding, if set, reports whether the search indexes have yet to catch up with the loaded state.
+	Rebuilding atomic.Pointer[func(replaying bool) bool]
 	// Reloading is set while Reload runs, and permanently if it fails.
 	Reloading atomic.Bool
 	Applied   Applied

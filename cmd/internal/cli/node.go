@@ -196,6 +196,7 @@ func (p *process) run(env environment, limiter *gctune.SoftLimiter, signals, han
 		return err
 	}
 	p.runSaveRules(ctx)
+	p.server.TrackRebuilds()
 	go maxprocs.Govern(ctx)
 	go p.server.Inspector().Run(ctx)
 	go gctune.Reclaim(ctx, env.environ, gctune.Data{Bytes: p.machine.HotBytes, Relocate: p.machine.RelocatePages, Compact: p.machine.Compact})
@@ -262,6 +263,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		p.node.OnForward(p.server.RunForwarded)
 		p.node.SetSubscribers(p.server)
 		p.node.SetEvictor(p.server.Evictor())
+		p.node.SetRebuilding(p.server.Rebuilding)
 		startup := startupOf(p.cfg)
 		startup.Reported = p.reportedSettings(startup.Reported)
 		if err = p.server.Configure(startup); err == nil {
