@@ -18,10 +18,18 @@ import (
 const maxShownKeys, maxShownKeyLen = 20, 200
 
 // reportLostKeys writes all lost keys to the file at path, and prints the first of them. The file is durable before the
-// recovery changes anything.
+// recovery changes anything. With the path "-", it prints all keys instead.
 func reportLostKeys(out io.Writer, path string, lost []fsm.LostKey) error {
 	if len(lost) == 0 {
 		return nil
+	}
+	if path == "-" {
+		w := bufio.NewWriter(out)
+		fmt.Fprintf(w, "- The new cluster will lack %s:\n", describe.Count(len(lost), "lost key"))
+		for _, k := range lost {
+			fmt.Fprintf(w, "    %s\n", describeLostKey(k))
+		}
+		return w.Flush()
 	}
 	if err := writeLostKeys(path, lost); err != nil {
 		return fmt.Errorf("cannot list the lost keys: %w; nothing was changed", err)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -153,6 +154,9 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent, logF
 		}
 		err = nodeError{err}
 	}()
+	if slices.Contains(cfg.Maintenance, cfg.NodeID) {
+		return serveMaintenance(cfg, log, parent)
+	}
 	keys, err := cfg.LoadKeys() // once, because the file may be a pipe, or gone by the time of a restart
 	if err != nil {
 		return err

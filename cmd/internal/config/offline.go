@@ -25,7 +25,7 @@ type Recover struct {
 	Skip         []string `group:"node" placeholder:"INDEX" help:"Skip this log entry and keep all others. 57.2 skips only the second command of entry 57, and 57.2-9 a range of its commands."`
 	Until        *uint64  `group:"node" placeholder:"INDEX" help:"Keep the log up to and including this entry. All later writes are lost."`
 	RetryEntry   uint64   `group:"node" placeholder:"INDEX" help:"Retry a log entry that has crashed the node."`
-	DropLostKeys string   `group:"node" placeholder:"FILE" type:"plain" help:"If files with cold values are damaged or missing, continue without the keys that depend on them, and list those keys in this file."`
+	DropLostKeys string   `group:"node" placeholder:"FILE" type:"plain" help:"If files with cold values are damaged or missing, continue without the keys that depend on them, and list those keys in this file, or with - on standard output."`
 	Encryption
 	TLSPaths
 	ConfigFile string   `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"The node's config file. The data directory, key file and certificates are read from it, or from the node's environment variables."`
