@@ -22,7 +22,7 @@ type Book struct{ fs.FS }
 
 // readingOrder lists the topics in the order in which a new user needs them.
 var readingOrder = []string{
-	"faq", "install", "import", "clients", "modes", "failover", "commands", "scripts", "streams", "documents", "timeseries", "search", "reads", "retries",
+	"faq", "install", "kubernetes", "import", "clients", "modes", "failover", "commands", "scripts", "streams", "documents", "timeseries", "search", "reads", "retries",
 	"configuration", "security", "encryption", "http", "operating", "regions", "upgrade", "console", "metrics", "troubleshooting", "poison", "backup", "changes",
 	"sharding", "tiering", "guarantees", "performance", "glossary", "contributing",
 }

@@ -125,9 +125,9 @@ func TestWordsOfNewUsers(t *testing.T) {
 	for _, tt := range []struct{ query, topic, term string }{
 		{"docker", "install", "docker run"},
 		{"compose", "install", "image"},
-		{"kubernetes", "install", "helm"},
-		{"k8s", "install", "helm"},
-		{"helm", "install", "helm"},
+		{"kubernetes", "kubernetes", "helm"},
+		{"k8s", "kubernetes", "helm"},
+		{"helm", "kubernetes", "helm"},
 		{"systemd", "install", "systemctl"},
 		{"tls", "security", "raftkv certs"},
 		{"ssl", "security", "--tls-cert-file"},

@@ -15,6 +15,11 @@ groups: 1
 # helm install and helm template see no pods, and then choose cluster unless cross-slot is split.
 clients: ""
 
+# Pods that do not start their node, such as [kv-0, kv-1], so that you can run raftkv recover or
+# raftkv restore in them. A pod enters or leaves maintenance when it restarts. The name RELEASE-tools
+# adds a pod without data, for tools that need memory. See raftkv help kubernetes.
+maintenance: []
+
 image:
   # A chart from a registry names the image in that registry. Otherwise push the image to yours, and
   # name it here.
@@ -78,11 +83,16 @@ serviceAccount:
 # More variables for the container.
 env: []
 
-# More volumes, such as one for settings.backup-to. The node runs as user and group 65532.
+# The ID of the node's user and group, which own the volumes. With "assigned", the chart names no
+# IDs and leaves them to the platform, as OpenShift's default policy requires.
+userID: 65532
+
+# More volumes, such as one for settings.backup-to. They must be writable for userID.
 extraVolumes: []
 extraVolumeMounts: []
 
 storage:
+  # To change this later, follow "Grow the volumes" in raftkv help kubernetes.
   size: 10Gi
   # The default is the cluster's. Each write waits for this disk.
   className: ""

@@ -13,7 +13,12 @@ of one that has always redirected, so without .Values.clients the running Statef
 {{- else }}
   {{- $clients := "cluster" }}
   {{- if .Release.IsUpgrade }}
-    {{- range lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "spec" "template" "spec" "containers" list }}
+    {{- $pod := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "spec" "template" dict }}
+    {{- if not $pod }}
+      {{- /* While the volumes grow, the pods run without their StatefulSet. */}}
+      {{- $pod = lookup "v1" "Pod" .Release.Namespace (printf "%s-0" .Release.Name) }}
+    {{- end }}
+    {{- range dig "spec" "containers" list $pod }}
       {{- range .env }}
         {{- if and (eq .name "RAFTKV_FOLLOWER_MODE") (eq (.value | toString) "forward") }}
           {{- $clients = "plain" }}
