@@ -101,6 +101,8 @@ func (e *engine) addPods(set object, domains ...string) []*container {
 				value = pod
 			} else if v.From["secretKeyRef"] != nil {
 				value = "secret"
+			} else if v.From["configMapKeyRef"] != nil { // no pod is in maintenance
+				continue
 			}
 			env, known = append(env, v.Name+"="+value), append(known, "$("+v.Name+")", value)
 		}

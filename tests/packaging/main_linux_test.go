@@ -39,7 +39,7 @@ func tool(t *testing.T, name string) string {
 	t.Helper()
 	root, err := proc.NoteSources()
 	proc.Must(t, err)
-	for _, path := range []string{filepath.Join(root, ".build/packaging/tools/bin", name), name} {
+	for _, path := range []string{filepath.Join(root, ".build/packaging/tools/bin", name), filepath.Join(root, ".build/packaging/kubernetes/bin", name), name} {
 		if found, err := exec.LookPath(path); err == nil {
 			return found
 		}

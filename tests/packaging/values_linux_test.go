@@ -77,6 +77,9 @@ func TestChartValues(t *testing.T) {
 		},
 		{"networkPolicyPeers: [{ipBlock: {cidr: c}}]", "NetworkPolicy/kv", "spec: {ingress: [{ports: [{port: 8000}], from: [{ipBlock: {cidr: c}}, {podSelector: {}}]}]}"},
 		{"learnersOf: {home: ['a:1']}, networkPolicy: false", "", "containers: [{livenessProbe: {failureThreshold: 60}}]"},
+		{"userID: 1000680000", "", "securityContext: {runAsUser: 1000680000, runAsGroup: 1000680000, fsGroup: 1000680000}"},
+		{"userID: assigned", "", "securityContext: {runAsNonRoot: true, runAsUser: null, runAsGroup: null, fsGroup: null}"},
+		{"groups: 2, settings: {cross-slot: refuse}, maintenance: [kv-0, kv-g2-2, kv-tools]", "ConfigMap/kv-maintenance", "data: {pods: 'kv-0,kv-g2-2'}"},
 		{"headlessAnnotations: {a: b}", "Service/kv-nodes", "metadata: {annotations: {a: b}}"},
 	} {
 		file := filepath.Join(t.TempDir(), "values.yaml")
@@ -107,18 +110,20 @@ func TestChartRefusesValues(t *testing.T) {
 	t.Parallel()
 	const bucket, learners = "settings.backup-to=s3://b,", "learnersOf.home={a:1},"
 	for values, want := range map[string]string{
-		"s3.credentials=container":                                           "needs settings.backup-to",
-		bucket + "s3.credentials=instance":                                   "needs s3.credentialsEndpoint",
-		bucket + "s3.credentials=container,s3.secretName=s":                  "needs s3.credentials=static",
-		"s3.credentialsEndpoint=https://sts.test":                            "cannot be combined",
-		"settings.backup-to=s3://b":                                          "needs s3.endpoint",
-		"env[0].name=RAFTKV_BACKUP_TO,env[0].value=s3://b":                   "needs s3.endpoint",
-		"settings.maxmemroy=1gb":                                             "settings.maxmemroy is not a setting",
-		"encryption.key=k":                                                   "needs encryption.secretName",
-		"s3.roleArn=r":                                                       "need s3.credentials=web-identity",
-		"serviceAccount.annotations.a=b":                                     "needs serviceAccount.create",
-		learners + "networkPolicy=true":                                      "needs networkPolicyPeers",
-		learners + "learnersOf.g2={b:1}":                                     "raise groups",
+		"s3.credentials=container":                          "needs settings.backup-to",
+		bucket + "s3.credentials=instance":                  "needs s3.credentialsEndpoint",
+		bucket + "s3.credentials=container,s3.secretName=s": "needs s3.credentials=static",
+		"s3.credentialsEndpoint=https://sts.test":           "cannot be combined",
+		"settings.backup-to=s3://b":                         "needs s3.endpoint",
+		"env[0].name=RAFTKV_BACKUP_TO,env[0].value=s3://b":  "needs s3.endpoint",
+		"settings.maxmemroy=1gb":                            "settings.maxmemroy is not a setting",
+		"maintenance={kv-3}":                                "kv-3 is not a pod of this release",
+		"userID=0":                                          "userID",
+		"encryption.key=k":                                  "needs encryption.secretName",
+		"s3.roleArn=r":                                      "need s3.credentials=web-identity",
+		"serviceAccount.annotations.a=b":                    "needs serviceAccount.create",
+		learners + "networkPolicy=true":                     "needs networkPolicyPeers",
+		learners + "learnersOf.g2={b:1}":                    "raise groups",
 		learners + "networkPolicy=false,groups=2,settings.cross-slot=refuse": "learnersOf.g2 must list",
 	} {
 		out, _ := exec.Command(tool(t, "helm"), "template", "kv", released(t, "raftkv-*.tgz"), "--set", values).CombinedOutput()

@@ -120,12 +120,14 @@ integration() {
 	sh cmd/packaging/image-drop-in/fetch.sh "$(dpkg --print-architecture)"
 }
 
-# tests/packaging starts systemd in namespaces, and renders files with Helm and Compose, and pushes to a registry.
+# tests/packaging starts systemd in namespaces, renders files with Helm and Compose, pushes to a registry, and
+# runs Kubernetes's control plane.
 packaging() {
 	debian adduser curl iproute2 systemd
 	unpack prometheus prometheus usr/bin/promtool
 	unpack registry docker-registry usr/bin/docker-registry
 	conda packaging/tools kubernetes-helm=4.2.0 docker-compose=5.5.1
+	conda packaging/kubernetes kubernetes-server=1.34 kubernetes-client=1.34 etcd
 }
 
 case ${1-} in
@@ -153,7 +155,6 @@ release)
 	packaging
 	servers redis-server=6.2.6 redis-server=7.2.11 redis-server=7.4.7 redis-server=8.8.0 valkey-server=9.1.0
 	debian buildah jq lintian openssl
-	conda packaging/kubernetes kubernetes-server=1.34 kubernetes-client=1.34 etcd
 	;;
 *) fail "FOR must be lint, integration, nightly, bench or release, not '${1-}'" ;;
 esac
