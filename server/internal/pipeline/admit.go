@@ -44,7 +44,7 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 		b.memory.Release()
 		return nil
 	}
-	b.scriptReads = b.scriptReads || script
+	b.scriptReads, b.order.sendsScript = b.scriptReads || script, b.order.sendsScript || decl.Runs == spec.BySource
 	if write {
 		b.writes = true
 	} else {
@@ -84,7 +84,7 @@ func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
 		b.separateLongReads(item{txn: t}, t.Writes)
 	}
 	b.separateLargeReplies(&item{txn: t}, t.Writes)
-	b.scriptReads = b.scriptReads || scriptReads
+	b.scriptReads, b.order.sendsScript = b.scriptReads || scriptReads, b.order.sendsScript || t.scripts
 	b.writes = b.writes || t.Writes
 	b.push(item{txn: t, db: t.db, silent: silent}, t.dataCount, reserved)
 	return nil

@@ -16,6 +16,7 @@ const maxBatchSplits = 256 << 10
 type ordering struct {
 	splitCharge int64
 	spansGroup  bool // the last item may concern any slot
+	sendsScript bool // some item has a script's source, which its group will cache
 }
 
 // separate runs the batch unless it, which is about to be added, may share it.
@@ -28,6 +29,13 @@ func (b *Batch) separate(it *item) {
 		b.Flush()
 	}
 	b.order.spansGroup, b.order.splitCharge = spans, b.order.splitCharge+charge
+}
+
+// AwaitScripts runs the batch if it may add a script to the cache of any group.
+func (b *Batch) AwaitScripts() {
+	if b.order.sendsScript {
+		b.Flush()
+	}
 }
 
 // spansGroup reports whether the item may concern any of the group's slots, as FLUSHALL and DBSIZE do.

@@ -72,7 +72,8 @@ func (r *Runner) supplyScript(s *session.Session, decl *spec.Command, args [][]b
 		return decl, args
 	}
 	if key, keyed := spec.FirstKey(decl, args); keyed && s.CheckSlot(resp.Slot(key)) != nil {
-		return decl, args // the slot's group looks for it
+		s.Batch().AwaitScripts() // the slot's group looks for it in all groups
+		return decl, args
 	}
 	s.Batch().Flush() // an earlier command may bring the script
 	text, found := r.Machine.ScriptText(name)
