@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"math"
+	"slices"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/internal/base/prng"
@@ -16,6 +17,23 @@ import (
 
 // ErrNoScript is the reply to an EVALSHA whose script is not cached.
 const ErrNoScript = script.ErrNoScript
+
+// MayPublish reports whether a call that runs a script may publish a message. It misses only a script that assembles the
+// command's name from parts, or reads it from a key. It never blocks.
+func (m *Machine) MayPublish(decl *spec.Command, args [][]byte) bool {
+	_, skip := decl.Bare()
+	ref, scripts := args[skip+1], m.status.load().scripts
+	isName := func(arg []byte) bool { return len(arg) <= len("SPUBLISH") && script.MentionsPublish(arg) }
+	switch {
+	case slices.ContainsFunc(args[skip+2:], isName):
+		return true
+	case decl.Runs == spec.BySHA:
+		return scripts.Find(ref).MayPublish()
+	case decl.Runs == spec.ByFunction:
+		return scripts.Libraries.Function(ref).MayPublish()
+	}
+	return script.MentionsPublish(ref)
+}
 
 // runScript runs a scripting command in a log entry.
 func (a *applier) runScript(c *dispatch.Command, db int, cmd *entry.Command, w *resp.Writer) error {

@@ -44,6 +44,7 @@ type Script struct {
 	code, lateCode *lua.Proto
 	// compileBytes and codeBytes are the results of lua.CompileMemory.
 	compileBytes, codeBytes int
+	publishes               bool // see MayPublish
 }
 
 // New checks and compiles a script, if m has the memory.
@@ -69,7 +70,7 @@ func parse(text []byte) (s *Script, source []byte, err error) {
 		return nil, nil, err
 	}
 	sum := sha1.Sum(text)
-	s = &Script{Name: hex.EncodeToString(sum[:]), Text: text, Flags: flags}
+	s = &Script{Name: hex.EncodeToString(sum[:]), Text: text, Flags: flags, publishes: MentionsPublish(text)}
 	s.compileBytes, s.codeBytes = lua.CompileMemory(source)
 	return s, source, nil
 }

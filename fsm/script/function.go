@@ -28,9 +28,10 @@ type Library struct {
 	API       API
 
 	proto     *lua.Proto
-	codeBytes int // the size of proto
-	steps     int // steps taken to register its functions
-	heapBytes int // bounds the Lua heap of a loaded instance
+	codeBytes int  // the size of proto
+	steps     int  // steps taken to register its functions
+	heapBytes int  // bounds the Lua heap of a loaded instance
+	publishes bool // see Function.MayPublish
 }
 
 // memory estimates the size of lib, without a loaded instance.

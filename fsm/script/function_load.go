@@ -19,7 +19,7 @@ func load(name string, code, rest []byte, api API) (lib *Library, err error) {
 	if len(code) > MaxSource {
 		return nil, resp.LimitError("ERR a library may have at most 1 MB of source")
 	}
-	lib = &Library{Name: name, Code: bytes.Clone(code), API: api}
+	lib = &Library{Name: name, Code: bytes.Clone(code), API: api, publishes: MentionsPublish(code)}
 	if lib.proto, err = lua.Compile("@user_function", rest); err != nil {
 		return nil, resp.Error("ERR Error compiling function: " + err.Error())
 	}

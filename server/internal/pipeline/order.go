@@ -1,6 +1,8 @@
 package pipeline
 
 import (
+	"slices"
+
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/router"
 )
@@ -15,8 +17,10 @@ const maxBatchSplits = 256 << 10
 // ordering summarizes the items of a batch for separate.
 type ordering struct {
 	splitCharge int64
-	spansGroup  bool // the last item may concern any slot
-	sendsScript bool // some item has a script's source, which its group will cache
+	// The data commands of items[:checked] that need a log entry are all in slot.
+	checked, slot int
+	spansGroup    bool // the last item may concern any slot
+	sendsScript   bool // some item has a script's source, which its group will cache
 }
 
 // separate runs the batch unless it, which is about to be added, may share it.
@@ -25,10 +29,39 @@ func (b *Batch) separate(it *item) {
 	if it.decl != nil && it.decl.Reach == spec.ManySlots && b.Route.SplitsCrossSlot() {
 		charge = router.SplitCharge(it.decl, it.args)
 	}
-	if spans || b.order.spansGroup || b.order.splitCharge+charge > maxBatchSplits {
+	if spans || b.order.spansGroup || b.order.splitCharge+charge > maxBatchSplits || b.writes && b.mayOvertake(it) {
 		b.Flush()
 	}
 	b.order.spansGroup, b.order.splitCharge = spans, b.order.splitCharge+charge
+}
+
+// mayOvertake reports whether the item may publish a message while it runs, before a write of the batch to another slot has
+// been applied. A subscriber must find the earlier writes of the publisher. A cluster client orders its slots itself.
+func (b *Batch) mayOvertake(it *item) bool {
+	if !b.mayPublish(it) {
+		return false
+	}
+	o, slot := &b.order, it.command().Slot
+	if o.slot != slot {
+		o.checked, o.slot = 0, slot
+	}
+	for ; o.checked < len(b.items); o.checked++ {
+		if earlier := &b.items[o.checked]; earlier.logged() {
+			if c := earlier.command(); c.Slot != slot || c.CrossSlot != nil {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (b *Batch) mayPublish(it *item) bool {
+	if it.txn == nil {
+		return it.decl.Runs != spec.NoScriptRef && b.Route.RoutesKeys() && b.cfg.Machine.MayPublish(it.decl, it.args)
+	}
+	return b.Route.RoutesKeys() && slices.ContainsFunc(it.txn.Queue, func(q Queued) bool {
+		return q.Inline != nil || q.Decl.Runs != spec.NoScriptRef && b.cfg.Machine.MayPublish(q.Decl, q.Args)
+	})
 }
 
 // AwaitScripts runs the batch if it may add a script to the cache of any group.
