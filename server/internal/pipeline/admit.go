@@ -97,6 +97,9 @@ func (b *Batch) push(it item, commands int, reserved int64) {
 	}
 	b.dataCount += commands
 	it.proto, it.tracked, it.proposal = b.Out.Replies.Proto(), b.Tracker.tracksNext(), -1
+	if b.ReportsReads {
+		it.reports, b.reports = true, true
+	}
 	if b.workspace == nil {
 		b.borrow(it.decl)
 	}

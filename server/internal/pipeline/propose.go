@@ -134,7 +134,7 @@ func countCommands(items []item) int {
 
 // compatible reports whether two commands may share a proposal, and therefore a reply buffer.
 func (it *item) compatible(next *item) bool {
-	return it.db == next.db && it.proto == next.proto && it.silent == next.silent
+	return it.db == next.db && it.proto == next.proto && it.silent == next.silent && !it.reports && !next.reports
 }
 
 // propose submits the proposals, waits for their results and writes the replies.

@@ -97,6 +97,8 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 		}
 		if it.silent {
 			w.Truncate(b.mark)
+		} else if it.reports && b.Route.Port().Routed && w.Mark() > b.mark && w.Bytes()[b.mark] != router.RefusalPrefix {
+			it.reportReads(w, b.mark)
 		}
 		b.Tracker.writeOwn(i + 1)
 		full := w.Mark() >= conn.FlushSize || turn != nil && i+1 < len(b.items) && b.sendsEarly()

@@ -116,6 +116,10 @@ func (b *Batch) makeCall(it *item) bool {
 	if it.tracked || r.Caller.Level.Kind != api.Linearizable && b.writes && b.modifies() {
 		r.Caller.Level = api.Level{}
 	}
+	if it.reports = it.tracked && it.runsScript(); it.reports {
+		r.Caller.ReportsReads = true
+		b.Tracker.trackDeclared(it)
+	}
 	err := b.Refusal
 	if it.txn == nil {
 		r.Decl, r.Args, r.Split, r.ShortReply = it.decl, it.args, it.outcome.placement == route.Split, hasShortReply(it.decl, it.args)
@@ -210,7 +214,10 @@ func (b *Batch) writeRouted(it *item, reply []byte, err error) {
 			b.reading.Age = -1
 		}
 	}
-	if t := b.Tracker; it.tracked && (t.scripts || !b.cfg.Changes.Covers(call)) { // only the other group knows a script's keys
+	if it.reports && !call.Rejected() {
+		reply = b.Tracker.takeReport(reply)
+	}
+	if t := b.Tracker; it.tracked && !b.cfg.Changes.Covers(call) {
 		t.table.Flush(t.client)
 	}
 	if it.txn == nil {

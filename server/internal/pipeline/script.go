@@ -77,6 +77,8 @@ func (b *Batch) newCaller(decl *spec.Command, args [][]byte, a *users.Account, c
 	}
 	if b.Tracker.scripts {
 		o.tracker = b.Tracker.client
+	} else if b.reports {
+		o.undeclared = newUndeclaredReads(decl, args)
 	}
 	if o.noTouch = b.noTouch; b.cfg.Evictor.RanksByAccess() {
 		o.leader = b.leaderNotifier()
@@ -94,6 +96,7 @@ type scriptObserver struct {
 	prefixArgs int // number of arguments, such as those of RAFT.ONCE, before the script command
 	account    *users.Account
 	tracker    *tracking.Client // the client that may cache the script's reads, or nil
+	undeclared *undeclaredReads // set in a routed session whose client may cache them
 	leader     Notifier         // set if the leader must be notified of key accesses
 	noTouch    bool             // CLIENT NO-TOUCH
 	positions  [2]spec.KeyPos   // scratch space
@@ -134,10 +137,14 @@ func (o *scriptObserver) Ran(db int, args [][]byte, failure string, micros uint3
 	if o.reach != nil {
 		o.reach.observe(decl, args)
 	}
-	if o.tracker != nil && decl.Kind != spec.Write {
+	if (o.tracker != nil || o.undeclared != nil) && decl.Kind != spec.Write {
 		positions, _ := spec.Keys(nil, decl, args)
 		for _, p := range positions {
-			o.batch.Tracker.table.ScriptRead(o.tracker, args[p.Pos])
+			if o.tracker != nil {
+				o.batch.Tracker.table.ScriptRead(o.tracker, args[p.Pos])
+			} else {
+				o.undeclared.add(args[p.Pos])
+			}
 		}
 	}
 	took := time.Duration(micros) * time.Microsecond

@@ -128,7 +128,7 @@ func (p *Peer) setCaller(args [][]byte) error {
 	if id := p.Identity; !p.loggedIn || c.Login != p.caller.Login {
 		p.loggedIn = id.Assume(c.Login) || p.Session.SyncUsers() && id.Assume(c.Login) // the user may be new
 	}
-	p.caller = c
+	p.caller, p.Batch.ReportsReads = c, c.ReportsReads
 	p.Info.SetName(c.Name)
 	p.Info.DB.Store(int32(c.DB))
 	p.Info.NoTouch.Store(c.NoTouch)

@@ -65,6 +65,8 @@ type Caller struct {
 	NoTouch   bool `json:",omitempty"`
 	NoBlock   bool `json:",omitempty"` // blocking commands return at once, as over HTTP
 	NoWait    bool `json:",omitempty"` // a blocking command that must wait gets ErrMustBlock instead
+	// ReportsReads asks for the keys that a script reads without declaring them. An older node ignores it.
+	ReportsReads bool `json:",omitempty"`
 }
 
 func (c *Caller) encode(w *resp.Writer) {

@@ -218,10 +218,15 @@ func (t *Table) FlushAll() {
 
 // Flush invalidates the client's entire cache after the replies of its current batch. The caller must
 // call End.
-func (t *Table) Flush(c *Client) {
+func (t *Table) Flush(c *Client) { t.flush(c, &payload{all: true}) }
+
+// FlushKey is like Flush, for one key.
+func (t *Table) FlushKey(c *Client, key string) { t.flush(c, &payload{keys: []string{key}}) }
+
+func (t *Table) flush(c *Client, p *payload) {
 	t.mu.Lock()
 	defer t.unlock()
-	if p := (&payload{all: true}); c.isOwnTarget() {
+	if c.isOwnTarget() {
 		c.sendAfter(lastPosition, p)
 	} else {
 		t.send(c, p)

@@ -1,0 +1,113 @@
+//go:build integration
+
+package sharding
+
+import (
+	"crypto/sha1"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
+)
+
+// The groups run their parts of a pipeline at the same time. These tests cover what connects commands of different slots.
+func TestRouterOrdersWhatCrossesSlots(t *testing.T) {
+	t.Parallel()
+	r := startRouted(t, 3, 1)
+	home := r.Home.Nodes[0]
+	pairs := [][2]string{{"{home}", "{g2}"}, {"{g2}", "{home}"}, {"{g2}", "{g3}"}}
+
+	t.Run("EVALSHA finds the script of an earlier EVAL", func(t *testing.T) {
+		c, n := dialPlain(t, home), 0
+		for range 5 {
+			for _, form := range [][2]string{
+				{"EVAL TEXT 1 FIRSTk; EVALSHA SHA 1 SECONDk", "N; N"},
+				{"EVAL_RO TEXT 1 FIRSTk; EVALSHA_RO SHA 1 SECONDk", "N; N"},
+				{"MULTI; EVAL TEXT 1 FIRSTk; EXEC; MULTI; EVALSHA SHA 1 SECONDk; EXEC", "OK; QUEUED; [N]; OK; QUEUED; [N]"},
+			} {
+				for _, tags := range pairs {
+					n++
+					text := fmt.Sprintf("return(%d)", n)
+					commands := strings.NewReplacer("TEXT", text, " SHA", fmt.Sprintf(" %x", sha1.Sum([]byte(text))), "FIRST", tags[0], "SECOND", tags[1])
+					c.do(commands.Replace(form[0]), strings.ReplaceAll(form[1], "N", fmt.Sprint(n)))
+				}
+			}
+		}
+	})
+
+	const publish = "redis.call('SET',KEYS[1],1)return(redis.call('Publish','news','m'))"
+	const library = "#!lua name=lib\nredis.register_function('announce', function(KEYS) " + publish + " end)"
+	admin := dialPlain(t, home)
+	proc.Must(t, admin.Send(respclient.Encode("FUNCTION", "LOAD", library)+respclient.Encode("SCRIPT", "LOAD", publish)))
+	admin.expect("lib")
+	sha := admin.next()
+	for name, form := range map[string][2]string{
+		"transaction":           {"MULTI; SET KEY 1; PUBLISH news m; EXEC", "OK; QUEUED; QUEUED; [OK…"},
+		"EVAL":                  {"EVAL " + publish + " 1 KEY", "…"},
+		"EVALSHA":               {"EVALSHA " + sha + " 1 KEY", "…"},
+		"FCALL":                 {"FCALL announce 1 KEY", "…"},
+		"command as argument":   {"EVAL redis.call('SET',KEYS[1],1)return(redis.call(unpack(ARGV))) 1 KEY publish news m", "…"},
+		"script in transaction": {"MULTI; EVALSHA " + sha + " 1 KEY; EXEC", "OK; QUEUED; […"},
+	} {
+		t.Run("the message of a "+name+" follows earlier writes", func(t *testing.T) {
+			c, subscriber, reader := dialPlain(t, home), dialPlain(t, home), dialPlain(t, home)
+			subscriber.do("SUBSCRIBE news", "[subscribe news 1]")
+			for i := range 30 {
+				tags := pairs[i%len(pairs)]
+				// The script delays the write, and is too slow to share its log entry.
+				c.send(fmt.Sprintf("EVAL for--[[]]i=1,2e5--[[]]do--[[]]end 1 %[1]sa; SET %[1]sa %[2]d; ", tags[0], i) + strings.ReplaceAll(form[0], "KEY", tags[1]+"b"))
+				subscriber.expect("[message news m]")
+				reader.do("GET "+tags[0]+"a", fmt.Sprint(i))
+				c.expect("nil; OK; " + form[1])
+			}
+		})
+	}
+
+	const readsDeclared, readsOther = "redis.call('GET',KEYS[1])return(7)", "redis.call('GET','{g2}other')return(7)"
+	for _, form := range [][2]string{
+		{"EVAL SCRIPT 1 {g2}k", "7"},
+		{"EVAL_RO SCRIPT 1 {g2}k", "7"},
+		{"MULTI; EVAL SCRIPT 1 {g2}k; EXEC", "OK; QUEUED; [7]"},
+		{"GET {g2}x; EVAL SCRIPT 1 {g2}k; EVAL return({err='OOPS'}) 1 {g2}y; SET {g2}z 1", "nil; 7; OOPS; OK"},
+	} {
+		t.Run("only the keys of a script are invalidated after "+form[0], func(t *testing.T) {
+			writer := dialPlain(t, home)
+			proc.Eventually(t, proc.Timeout, "exact invalidations", func() error { // on a busy machine, a late feed may flush the cache
+				c := dialPlain(t, home)
+				defer c.Close()
+				c.do("HELLO 3; CLIENT TRACKING ON", "[server…; OK")
+				got := c.untilPong(strings.ReplaceAll(form[0], "SCRIPT", readsDeclared))
+				writer.do("SET {g2}k 1", "OK")
+				got += " | " + c.untilPong("") + " | " + c.untilPong(strings.ReplaceAll(form[0], "SCRIPT", readsOther))
+				// The client's node learns of an undeclared key too late to track it.
+				if want := form[1] + " | [invalidate [{g2}k]] | " + form[1] + "; [invalidate [{g2}other]]"; got != want {
+					return fmt.Errorf("got %s, want %s", got, want)
+				}
+				return nil
+			})
+		})
+	}
+	t.Run("a script that reads too many keys flushes the cache", func(t *testing.T) {
+		dialPlain(t, home).do("HELLO 3; CLIENT TRACKING ON; EVAL for--[[]]i=1,5000--[[]]do--[[]]redis.call('GET','{g2}'..i)end 1 {g2}k",
+			"[server…; OK; nil; [invalidate nil]")
+	})
+}
+
+// untilPong sends the commands, if there are any, and returns their replies with the messages that have arrived by then.
+func (c plain) untilPong(commands string) string {
+	c.t.Helper()
+	var got []string
+	if commands != "" {
+		c.send(commands)
+		for range strings.SplitSeq(commands, "; ") {
+			got = append(got, c.next())
+		}
+	}
+	c.send("PING")
+	for v := c.next(); v != "PONG"; v = c.next() {
+		got = append(got, v)
+	}
+	return strings.Join(got, "; ")
+}
