@@ -44,12 +44,12 @@ func TestRouterOrdersWhatCrossesSlots(t *testing.T) {
 	admin.expect("lib")
 	sha := admin.next()
 	for name, form := range map[string][2]string{
-		"transaction":           {"MULTI; SET KEY 1; PUBLISH news m; EXEC", "OK; QUEUED; QUEUED; [OK…"},
-		"EVAL":                  {"EVAL " + publish + " 1 KEY", "…"},
-		"EVALSHA":               {"EVALSHA " + sha + " 1 KEY", "…"},
-		"FCALL":                 {"FCALL announce 1 KEY", "…"},
-		"command as argument":   {"EVAL redis.call('SET',KEYS[1],1)return(redis.call(unpack(ARGV))) 1 KEY publish news m", "…"},
-		"script in transaction": {"MULTI; EVALSHA " + sha + " 1 KEY; EXEC", "OK; QUEUED; […"},
+		"transaction":           {"MULTI; SET @k 1; PUBLISH news m; EXEC", "OK; QUEUED; QUEUED; [OK…"},
+		"EVAL":                  {"EVAL " + publish + " 1 @k", "…"},
+		"EVALSHA":               {"EVALSHA " + sha + " 1 @k", "…"},
+		"FCALL":                 {"FCALL announce 1 @k", "…"},
+		"command as argument":   {"EVAL redis.call('SET',KEYS[1],1)return(redis.call(unpack(ARGV))) 1 @k publish news m", "…"},
+		"script in transaction": {"MULTI; EVALSHA " + sha + " 1 @k; EXEC", "OK; QUEUED; […"},
 	} {
 		t.Run("the message of a "+name+" follows earlier writes", func(t *testing.T) {
 			c, subscriber, reader := dialPlain(t, home), dialPlain(t, home), dialPlain(t, home)
@@ -57,7 +57,7 @@ func TestRouterOrdersWhatCrossesSlots(t *testing.T) {
 			for i := range 30 {
 				tags := pairs[i%len(pairs)]
 				// The script delays the write, and is too slow to share its log entry.
-				c.send(fmt.Sprintf("EVAL for--[[]]i=1,2e5--[[]]do--[[]]end 1 %[1]sa; SET %[1]sa %[2]d; ", tags[0], i) + strings.ReplaceAll(form[0], "KEY", tags[1]+"b"))
+				c.send(fmt.Sprintf("EVAL for--[[]]i=1,2e5--[[]]do--[[]]end 1 %[1]sa; SET %[1]sa %[2]d; ", tags[0], i) + strings.ReplaceAll(form[0], "@k", tags[1]+"b"))
 				subscriber.expect("[message news m]")
 				reader.do("GET "+tags[0]+"a", fmt.Sprint(i))
 				c.expect("nil; OK; " + form[1])
