@@ -5,25 +5,18 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/faults"
-	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/internal/shard/gather"
 )
 
-const (
-	// settleTimeout is how long a query is repeated while the groups' slots or definitions do not fit together.
-	settleTimeout = 5 * time.Second
-	maxBackoff    = 100 * time.Millisecond
-	// callMargin is the time that another group gets beyond its own limits.
-	callMargin = 10 * time.Second
-)
+// callMargin is the time that another group gets beyond its own limits.
+const callMargin = 10 * time.Second
 
 const (
 	errUnsettled    resp.Error = "TRYAGAIN Some slots are moving or have no active group, or the index is changing"
@@ -102,26 +95,13 @@ func (e *Engine) readGroups(ctx context.Context, c Call, now int64) (Reply, erro
 			return nil, err
 		}
 	}
-	var deadline time.Time
-	for backoff := time.Millisecond; ; backoff = min(2*backoff, maxBackoff) {
+	return gather.Repeat(ctx, gather.QueryPolicy(e.Groups, errUnsettled), func() (Reply, error) {
 		reply, err := e.tryGroups(ctx, c, now)
-		if !errors.Is(err, errOutdated) && !errors.Is(err, errUnsettled) {
-			return reply, err
-		}
-		if deadline = cmp.Or(deadline, time.Now().Add(settleTimeout)); time.Now().After(deadline) {
-			return nil, errUnsettled
-		}
 		if errors.Is(err, errOutdated) {
-			if err := e.syncDefinitions(ctx); err != nil {
-				return nil, err
-			}
-		} else if time.Until(deadline) < settleTimeout/2 { // a hold lasts seconds, so it is the last resort
-			e.Groups.HoldMoves(api.CountHold)
+			return nil, cmp.Or(e.syncDefinitions(ctx), gather.ErrOutdated)
 		}
-		if sleep.For(ctx, backoff); ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-	}
+		return reply, err
+	})
 }
 
 // syncDefinitions waits until this node has the home group's definitions.
@@ -163,19 +143,14 @@ func (e *Engine) tryGroups(ctx context.Context, c Call, now int64) (Reply, error
 func (e *Engine) gather(ctx context.Context, j *job, s scope, now int64) ([]*part, error) {
 	state := e.Machine.Shards()
 	request := groupRequest{Args: j.Args, Revision: j.indexer.def.Revision, Scope: s}
-	responses, errs := make([]groupResponse, len(state.Groups)), make([]error, len(state.Groups))
-	var wg sync.WaitGroup
-	for i, g := range state.Groups {
-		wg.Go(func() {
-			if g.Name == state.Self {
-				responses[i], errs[i] = e.runPart(ctx, request, now)
-			} else {
-				responses[i], errs[i] = e.ask(ctx, g.Name, request, j.op.timeout())
-			}
-		})
-	}
-	wg.Wait()
+	responses, failure := gather.Each(state, func(group string) (groupResponse, error) {
+		if group == state.Self {
+			return e.runPart(ctx, request, now)
+		}
+		return e.ask(ctx, group, request, j.op.timeout())
+	})
 	var parts []*part
+	var slots []shard.Range
 	for _, r := range responses {
 		switch {
 		case r.Outdated:
@@ -183,16 +158,13 @@ func (e *Engine) gather(ctx context.Context, j *job, s scope, now int64) ([]*par
 		case r.Error != "":
 			return nil, r.Error
 		case r.Part != nil:
-			parts = append(parts, r.Part)
+			parts, slots = append(parts, r.Part), append(slots, r.Part.Slots...)
 		}
 	}
 	if faults.On(faults.UncheckedSlots) && len(parts) > 0 {
 		return parts, nil
 	}
-	if !coverAllSlotsOnce(parts) { // a group that does not answer matters only if it has slots
-		return nil, cmp.Or(cmp.Or(errs...), error(errUnsettled))
-	}
-	return parts, nil
+	return parts, gather.Check(slots, failure)
 }
 
 func (e *Engine) ask(ctx context.Context, group string, r groupRequest, timeout time.Duration) (groupResponse, error) {
@@ -201,10 +173,7 @@ func (e *Engine) ask(ctx context.Context, group string, r groupRequest, timeout 
 		ctx, cancel = context.WithTimeout(ctx, maxWait+timeout+callMargin)
 		defer cancel()
 	}
-	response, err := e.searchTopic().Call(ctx, e.Groups.Call, group, r)
-	if errors.Is(err, api.ErrUnknownOutcome) && ctx.Err() == nil { // its leader may have failed, and a read can be repeated
-		response, err = e.searchTopic().Call(ctx, e.Groups.Call, group, r)
-	}
+	response, err := gather.Call(ctx, e.Groups, e.searchTopic(), group, r)
 	if refused, ok := errors.AsType[*api.RefusedError](err); ok && refused.Reason == errPartTooLarge.Error() {
 		return groupResponse{Error: errPartTooLarge}, nil
 	} else if err != nil {
@@ -236,19 +205,3 @@ func (e *Engine) readableSlots(s *shard.State) []shard.Range {
 }
 
 var allSlots = []shard.Range{shard.All()}
-
-func coverAllSlotsOnce(parts []*part) bool {
-	var ranges []shard.Range
-	for _, p := range parts {
-		ranges = append(ranges, p.Slots...)
-	}
-	slices.SortFunc(ranges, func(a, b shard.Range) int { return a.First - b.First })
-	next := 0
-	for _, r := range ranges {
-		if r.First != next {
-			return false
-		}
-		next = r.Last + 1
-	}
-	return next == resp.Slots
-}

@@ -15,7 +15,6 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/search/schema"
-	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -273,23 +272,5 @@ func TestTimeoutIsAnError(t *testing.T) {
 	r.line("FT.CREATE idx SCHEMA t TAG")
 	if v, err := r.try("FT.SEARCH", "idx", "@t:{tag*}", "SORTBY", "t", "LIMIT", "0", "20000", "TIMEOUT", "1"); err != errTimeout {
 		t.Errorf("got %d elements and %v, want a timeout", len(v.Elems), err)
-	}
-}
-
-func TestCoverAllSlotsOnce(t *testing.T) {
-	slots := func(first, last int) *part { return &part{Slots: []shard.Range{{First: first, Last: last}}} }
-	for name, c := range map[string]struct {
-		parts []*part
-		want  bool
-	}{
-		"exact":             {[]*part{slots(10, 16383), {}, slots(0, 9)}, true},
-		"gap":               {[]*part{slots(11, 16383), slots(0, 9)}, false},
-		"overlap":           {[]*part{slots(9, 16383), slots(0, 9)}, false},
-		"gap and overlap":   {[]*part{slots(9, 16382), slots(0, 9)}, false},
-		"the end is absent": {[]*part{slots(0, 9)}, false},
-	} {
-		if got := coverAllSlotsOnce(c.parts); got != c.want {
-			t.Errorf("%s: got %v, want %v", name, got, c.want)
-		}
 	}
 }

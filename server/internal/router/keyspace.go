@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/shard/gather"
 )
 
 // This file runs the commands that concern all slots. Each group answers with the slots that it held at that moment,
@@ -117,43 +117,19 @@ var errSlotsMoving error = &api.SlotDownError{Reason: "Slots are moving between 
 
 // cover returns the replies of groups that together held every slot exactly once.
 func (c *Client) cover(ctx context.Context, caller Caller, args [][]byte) ([]part, error) {
-	groups := owners(c.router.state()) // an empty group need not be up
-	for deadline := time.Now().Add(c.router.Wait); ; groups = allGroups(c.router.state()) {
-		var parts []part
-		var failure error
-		for _, a := range c.gather(ctx, caller, groups, args) {
+	policy := gather.RetryPolicy{Timeout: c.router.Wait, HoldMoves: c.router.HoldMoves, Err: errSlotsMoving}
+	groups := owners // an empty group need not be up
+	return gather.Repeat(ctx, policy, func() (parts []part, failure error) {
+		var slots []shard.Range
+		for _, a := range c.gather(ctx, caller, groups(c.router.state()), args) {
 			p, err := parsePart(a.Value, a.err)
 			if p.group, failure = a.group, cmp.Or(failure, err); err == nil && len(p.held) > 0 {
-				parts = append(parts, p)
+				parts, slots = append(parts, p), append(slots, p.held.Ranges()...)
 			}
 		}
-		switch {
-		case tiles(parts):
-			return parts, nil
-		case failure != nil:
-			return nil, failure
-		case time.Now().After(deadline) || !sleep.For(ctx, maxRetryPause/5):
-			return nil, errSlotsMoving
-		}
-		c.router.HoldMoves(api.CountHold)
-	}
-}
-
-// tiles reports whether the parts hold every slot exactly once.
-func tiles(parts []part) bool {
-	var ranges []shard.Range
-	for _, p := range parts {
-		ranges = append(ranges, p.held.Ranges()...)
-	}
-	slices.SortFunc(ranges, func(a, b shard.Range) int { return a.First - b.First })
-	next := 0
-	for _, r := range ranges {
-		if r.First != next {
-			return false
-		}
-		next = r.Last + 1
-	}
-	return next == resp.Slots
+		groups = allGroups
+		return parts, gather.Check(slots, failure)
+	})
 }
 
 // flush runs a flush once in each group that has slots. A slot that moves meanwhile could miss it, and a second flush

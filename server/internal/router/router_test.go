@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/shard"
-	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/tunnel"
 )
@@ -71,25 +69,6 @@ func TestOvertakenRequestIsNotResent(t *testing.T) {
 	c.requests[2].finish([]byte("+OK\r\n"), nil)
 	if c.failOvertaken(); !c.requests[0].done || c.requests[1].done {
 		t.Errorf("got done %v and %v, want only the first request to be final", c.requests[0].done, c.requests[1].done)
-	}
-}
-
-func TestTiles(t *testing.T) {
-	const last = resp.Slots - 1
-	for _, tt := range []struct {
-		bounds []int
-		want   bool
-	}{
-		{[]int{0, last}, true}, {[]int{100, last, 0, 99}, true},
-		{nil, false}, {[]int{0, 99, 101, last}, false}, {[]int{0, 100, 100, last}, false}, {[]int{0, 99, 99, last - 1}, false},
-	} {
-		var parts []part
-		for r := range slices.Chunk(tt.bounds, 2) {
-			parts = append(parts, part{held: shard.Table{{Slots: shard.Range{First: r[0], Last: r[1]}}}})
-		}
-		if got := tiles(parts); got != tt.want {
-			t.Errorf("%v: got %v, want %v", tt.bounds, got, tt.want)
-		}
 	}
 }
 

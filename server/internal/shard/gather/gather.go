@@ -1,20 +1,18 @@
-// Package gather runs a read that names no keys in every group of a sharded cluster. It knows no command: the state
-// machine computes each group's part, and merges the parts.
+// Package gather runs a read that names no keys in every group of a sharded cluster. It knows no command.
+//
+// Repeat asks the groups until their parts cover every slot exactly once. Its caller supplies the request, the transport
+// and the final error. A Gatherer is the caller for the commands whose parts the state machine computes and merges.
 //
 // The client's node answers for its own group, and asks the leaders of the others, each of which runs its own barrier.
 // The result thus has every earlier write, but is no snapshot across groups.
 package gather
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -22,9 +20,6 @@ import (
 )
 
 const (
-	// settleTimeout is how long a read is repeated while the groups' slots do not fit together.
-	settleTimeout = 5 * time.Second
-	maxBackoff    = 100 * time.Millisecond
 	// callTimeout is how long another group may take for its part.
 	callTimeout = time.Minute
 	// maxPart leaves room in a message for the part's slots.
@@ -106,41 +101,20 @@ func (c codec) DecodeResponse(body []byte, r any) error {
 
 // Gather returns parts that cover every slot exactly once. The caller has run a read barrier, whose result is now.
 func (g *Gatherer) Gather(ctx context.Context, r Request, now int64) ([][]byte, error) {
-	var deadline time.Time
-	for backoff := time.Millisecond; ; backoff = min(2*backoff, maxBackoff) {
-		parts, err := g.try(ctx, r, now)
-		if !errors.Is(err, errUnsettled) {
-			return parts, err
-		}
-		if deadline = cmp.Or(deadline, time.Now().Add(settleTimeout)); time.Now().After(deadline) {
-			return nil, err
-		}
-		if time.Until(deadline) < settleTimeout/2 { // a hold lasts seconds, so it is the last resort
-			g.groups.HoldMoves(api.CountHold)
-		}
-		if sleep.For(ctx, backoff); ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-	}
+	return Repeat(ctx, QueryPolicy(g.groups, errUnsettled), func() ([][]byte, error) { return g.try(ctx, r, now) })
 }
 
 func (g *Gatherer) try(ctx context.Context, r Request, now int64) (parts [][]byte, _ error) {
 	state := g.machine.Shards()
 	if state == nil {
-		return nil, errUnsettled
+		return nil, errUncovered
 	}
-	responses, errs := make([]response, len(state.Groups)), make([]error, len(state.Groups))
-	var wg sync.WaitGroup
-	for i, group := range state.Groups {
-		wg.Go(func() {
-			if group.Name == state.Self {
-				responses[i], errs[i] = g.read(ctx, r, now)
-			} else {
-				responses[i], errs[i] = g.ask(ctx, group.Name, r)
-			}
-		})
-	}
-	wg.Wait()
+	responses, failure := Each(state, func(group string) (response, error) {
+		if group == state.Self {
+			return g.read(ctx, r, now)
+		}
+		return g.ask(ctx, group, r)
+	})
 	var slots []shard.Range
 	for _, each := range responses {
 		if each.Error != "" {
@@ -150,19 +124,13 @@ func (g *Gatherer) try(ctx context.Context, r Request, now int64) (parts [][]byt
 			parts, slots = append(parts, each.Part.Data), append(slots, each.Part.Slots...)
 		}
 	}
-	if !coverOnce(slots) { // a group that does not answer matters only if it has slots
-		return nil, cmp.Or(cmp.Or(errs...), error(errUnsettled))
-	}
-	return parts, nil
+	return parts, Check(slots, failure)
 }
 
 func (g *Gatherer) ask(ctx context.Context, group string, r Request) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	answer, err := g.topic.Call(ctx, g.groups.Call, group, r)
-	if errors.Is(err, api.ErrUnknownOutcome) && ctx.Err() == nil { // its leader may have failed, and a read can be repeated
-		answer, err = g.topic.Call(ctx, g.groups.Call, group, r)
-	}
+	answer, err := Call(ctx, g.groups, g.topic, group, r)
 	if err != nil {
 		return response{}, &api.SlotDownError{Reason: "The query needs every group: " + err.Error()}
 	}
@@ -203,16 +171,4 @@ func (g *Gatherer) read(ctx context.Context, r Request, now int64) (response, er
 		}
 	}
 	return response{}, api.ErrOverloaded
-}
-
-func coverOnce(slots []shard.Range) bool {
-	slices.SortFunc(slots, func(a, b shard.Range) int { return a.First - b.First })
-	next := 0
-	for _, r := range slots {
-		if r.First != next {
-			return false
-		}
-		next = r.Last + 1
-	}
-	return next == resp.Slots
 }

@@ -1,0 +1,88 @@
+package gather
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
+	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+const (
+	settleTimeout = 5 * time.Second
+	maxBackoff    = 100 * time.Millisecond
+)
+
+// These errors make Repeat try again.
+var (
+	errUncovered = errors.New("the groups' parts omit or repeat a slot")
+	// ErrOutdated means that the groups disagree on something else than their slots, so holding moves would not help.
+	ErrOutdated = errors.New("a group is outdated")
+)
+
+// A RetryPolicy limits Repeat. Its durations count from the first miss.
+type RetryPolicy struct {
+	Timeout   time.Duration
+	HoldAfter time.Duration // from then on, each miss calls HoldMoves
+	HoldMoves func(api.HoldKind)
+	Err       error // returned after Timeout
+}
+
+// QueryPolicy returns the policy of a query. A hold lasts seconds, so it is the last resort.
+func QueryPolicy(groups api.Groups, err error) RetryPolicy {
+	return RetryPolicy{Timeout: settleTimeout, HoldAfter: settleTimeout / 2, HoldMoves: groups.HoldMoves, Err: err}
+}
+
+// Repeat calls ask until the groups' answers fit together. ask reports a miss with the result of Check, or with
+// ErrOutdated. Any other error is final.
+func Repeat[T any](ctx context.Context, p RetryPolicy, ask func() (T, error)) (none T, _ error) {
+	var firstMiss time.Time
+	for backoff := time.Millisecond; ; backoff = min(2*backoff, maxBackoff) {
+		result, err := ask()
+		if !errors.Is(err, errUncovered) && !errors.Is(err, ErrOutdated) {
+			return result, err
+		}
+		firstMiss = cmp.Or(firstMiss, time.Now())
+		if waited := time.Since(firstMiss); waited > p.Timeout {
+			return none, p.Err
+		} else if waited >= p.HoldAfter && errors.Is(err, errUncovered) {
+			p.HoldMoves(api.CountHold)
+		}
+		if !sleep.For(ctx, backoff) {
+			return none, ctx.Err()
+		}
+	}
+}
+
+// Check returns nil if the slots that the groups answered for hold every slot exactly once. Only otherwise does it
+// return failure, the error of a group that did not answer, because a group without slots need not be up.
+func Check(slots []shard.Range, failure error) error {
+	if shard.CoverOnce(slots) {
+		return nil
+	}
+	return cmp.Or(failure, errUncovered)
+}
+
+// Each calls ask for all groups concurrently. It returns the responses in the order of the groups, and the first error.
+func Each[A any](state *shard.State, ask func(group string) (A, error)) (responses []A, failure error) {
+	responses, errs := make([]A, len(state.Groups)), make([]error, len(state.Groups))
+	var wg sync.WaitGroup
+	for i, group := range state.Groups {
+		wg.Go(func() { responses[i], errs[i] = ask(group.Name) })
+	}
+	wg.Wait()
+	return responses, cmp.Or(errs...)
+}
+
+// Call sends a read to a group's leader. If the outcome is unknown, that leader may have failed, so Call asks once more.
+func Call[Q, A any](ctx context.Context, groups api.Groups, topic api.Topic[Q, A], group string, request Q) (A, error) {
+	response, err := topic.Call(ctx, groups.Call, group, request)
+	if errors.Is(err, api.ErrUnknownOutcome) && ctx.Err() == nil {
+		return topic.Call(ctx, groups.Call, group, request)
+	}
+	return response, err
+}
