@@ -82,6 +82,7 @@ type Result struct {
 	Violations []string
 	Files      []string // reports and pictures written by the run
 	Summary    string
+	Unknown    check.UnknownWrites
 	Outages    Outages // only from Liveness
 	Places     Places  // only with permanent faults
 }
@@ -373,7 +374,7 @@ func (r *run) fillerPace() time.Duration {
 
 // injectFaults follows the schedule until timed is done.
 func (r *run) injectFaults(ctx, timed context.Context, schedule *nemesis.Schedule) error {
-	if r.sharded() && len(r.opts.Faults) == 0 {
+	if r.sharded() && len(r.opts.Faults) == 0 && nemesis.ClocksWork(r.opts.Binary) {
 		return r.stepWithKills(ctx, timed, schedule)
 	}
 	for timed.Err() == nil {
@@ -391,14 +392,15 @@ func (r *run) testsLimits() bool {
 
 // defaultFaults returns all kinds of faults that this binary supports.
 func (r *run) defaultFaults() []string {
+	names := nemesis.Names()
 	if r.sharded() {
-		return nemesis.ShardedNames()
+		names = nemesis.ShardedNames()
 	}
 	if nemesis.ClocksWork(r.opts.Binary) {
-		return nemesis.Names()
+		return names
 	}
-	fmt.Fprintln(r.opts.Out, "the binary was not built with -tags faults: skipping clock faults")
-	return nemesis.WithoutClocks()
+	fmt.Fprintln(r.opts.Out, "the binary was not built with -tags faults: skipping the faults of clocks and moves")
+	return slices.DeleteFunc(names, nemesis.NeedsFaultsTag)
 }
 
 // violate records a violation.

@@ -202,7 +202,7 @@ func (r *run) evaluate() (*Result, error) {
 		r.violate("%d unexplained error replies: %s", times, text)
 	}
 	aborts, backups, moves := r.checkAborts(), r.checkBackups(), r.checkMoves()
-	res := &Result{Violations: r.violations, Outages: r.outages, Places: r.usedPlaces()}
+	res := &Result{Violations: r.violations, Unknown: report.Unknown, Outages: r.outages, Places: r.usedPlaces()}
 	res.Summary = check.TimelineText(h, h.Faults()) + "\n" + report.Summary() + "\n" + audit.String() + "\n" + r.faultSummary() + r.intruderSummary() + aborts + backups + moves + r.tieringSummary() + r.outages.String()
 	var errs []error
 	keep := func(file string, err error) {

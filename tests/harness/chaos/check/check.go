@@ -52,6 +52,7 @@ type Report struct {
 	Took       time.Duration // elapsed time
 	Outcome    map[Workload]map[Outcome]int
 	Forwarded  Forwarding
+	Unknown    UnknownWrites
 	Repeated   map[Workload]int // operations retried after an unknown outcome
 }
 
@@ -86,6 +87,7 @@ func Check(ctx context.Context, h *History, perKey time.Duration) *Report {
 	report.Txns = CheckTxns(txns)
 	report.Deliveries = checkDeliveries(delivered, h)
 	report.Forwarded = countForwarded(h)
+	report.Unknown = countUnknown(h.Ops())
 	report.Took = time.Since(began)
 	return report
 }
@@ -195,6 +197,9 @@ func (k *KeyReport) shorten(m model, deadline time.Time) {
 		k.Prefix = append(k.Prefix, op)
 	}
 	k.Why = fmt.Sprintf("nothing explains %s after the %d operations before it", last, len(list)-1)
+	if late := k.lateWrite(func(ops []Op) bool { return m.check(events(k.Workload, ops, cut), within()) == porcupine.Ok }); late != nil {
+		k.Why = fmt.Sprintf("late write: %s took effect after a write that was sent after its answer; %s", late, k.Why)
+	}
 }
 
 // invalid describes how a key's history breaks its workload's rules, or returns "".

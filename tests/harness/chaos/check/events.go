@@ -13,6 +13,7 @@ type event struct {
 	arg     string // op.Arg, or unseen
 	call    int64
 	end     int64
+	fence   int64  // it has no effect after a write that was called at this time or later; see fenceUnknown
 	group   int    // of interchangeable pending operations; -1: none
 	rank    int    // position in the group, whose operations take effect in order
 	longest string // for Append, the longest value read from the key
@@ -41,7 +42,7 @@ func events(w Workload, ops []Op, cut int64) []*event {
 		if op.Outcome == Failed || op.Call > cut {
 			continue
 		}
-		e := &event{op: op, arg: op.Arg, call: op.Call, end: op.end(), group: -1}
+		e := &event{op: op, arg: op.Arg, call: op.Call, end: op.end(), fence: forever, group: -1}
 		if op.Outcome == Unknown || op.Return > cut {
 			e.pending, e.end = true, forever
 			if op.reads() {
@@ -56,6 +57,7 @@ func events(w Workload, ops []Op, cut int64) []*event {
 	case Appends, JSON, Ledger:
 		narrowTokens(list)
 	}
+	fenceUnknown(list)
 	slices.SortStableFunc(list, func(a, b *event) int { return cmp.Compare(a.call, b.call) })
 	chain(list)
 	return list
@@ -191,25 +193,26 @@ func cutTokens(s string, width int) []string {
 	return tokens
 }
 
-// chain groups pending operations that have the same effect. list must be in call order.
+// chain groups pending operations that have the same effect and the same limits. list must be in call order.
 func chain(list []*event) {
 	type effect struct {
 		kind        Kind
 		arg, expect string
 		nothing     bool // expect is nil
 		ttl         int64
+		end, fence  int64
 	}
 	groups := make(map[effect][]*event)
 	var order []effect // makes group numbering deterministic
 	for _, e := range list {
-		if !e.pending || e.end != forever {
+		if !e.pending {
 			continue
 		}
 		kind := e.op.Kind
 		if kind == GetSet {
 			kind = Set // the reply is unknown
 		}
-		f := effect{kind, e.arg, e.op.Expect.Text, e.op.Expect.Nil, int64(e.op.TTL)}
+		f := effect{kind, e.arg, e.op.Expect.Text, e.op.Expect.Nil, int64(e.op.TTL), e.end, e.fence}
 		if groups[f] == nil {
 			order = append(order, f)
 		}

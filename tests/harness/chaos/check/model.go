@@ -39,6 +39,8 @@ func modelOf(w Workload, bounds TTLBounds) (model, bool) {
 type chained struct {
 	state any
 	done  string
+	// latest is the last call time among the applied writes.
+	latest int64
 }
 
 // porcupine converts m to a porcupine.Model.
@@ -48,17 +50,23 @@ func (m model) porcupine(groups int) porcupine.Model {
 		equal = func(a, b any) bool { return a == b }
 	}
 	return porcupine.Model{
-		Init: func() any { return chained{m.init, strings.Repeat("\x00\x00", groups)} },
+		Init: func() any { return chained{state: m.init, done: strings.Repeat("\x00\x00", groups)} },
 		Step: func(state, input, _ any) (bool, any) {
 			s, e := state.(chained), input.(*event)
 			done, ok := s.advance(e)
 			if !ok {
 				return false, state
 			}
-			next, ok := m.step(s.state, e)
-			return ok, chained{next, done}
+			if s.done = done; s.latest >= e.fence {
+				return true, s // it never takes effect
+			}
+			if e.op.writes() {
+				s.latest = max(s.latest, e.op.Call)
+			}
+			s.state, ok = m.step(s.state, e)
+			return ok, s
 		},
-		// done is implied by the set of linearized operations, which porcupine compares itself.
+		// done and latest are implied by the set of linearized operations, which porcupine compares itself.
 		Equal:                     func(a, b any) bool { return equal(a.(chained).state, b.(chained).state) },
 		DescribeOperation:         func(input, _ any) string { return input.(*event).String() },
 		DescribeState:             func(state any) string { return m.show(state.(chained).state) },

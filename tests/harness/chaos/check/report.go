@@ -72,6 +72,7 @@ func (r *Report) Summary() string {
 	if r.Forwarded.Asked > 0 {
 		fmt.Fprintf(&b, "%-10s %s\n", "forwarded", r.Forwarded)
 	}
+	fmt.Fprintf(&b, "%-10s %s\n", "unknown", r.Unknown)
 	fmt.Fprintf(&b, "checked in %v, %.1f %% of the keys undecided\n", r.Took.Round(time.Millisecond), 100*r.UndecidedShare())
 	for _, k := range r.Violations() {
 		fmt.Fprintf(&b, "%s: %s %s: %s\n", strings.ToUpper(string(k.Verdict)), k.Workload, k.Key, k.Why)

@@ -58,7 +58,8 @@ func (r TxnReport) String() string {
 //   - Transactions are linked by ww, wr, rw and real-time edges. A cycle is an anomaly, named as in
 //     Adya's work: G0 has only ww, G1c adds wr, G-single has one rw, and G2 has more.
 //
-// An unknown transaction whose token was read counts as committed, with an unbounded return time.
+// An unknown transaction whose token was read counts as committed, with an unbounded return time. If it was
+// answered UNKNOWN, its tokens must precede those that were sent after the answer.
 func CheckTxns(ops []Op) TxnReport {
 	began := time.Now()
 	s := newTxnSet(ops)
@@ -68,6 +69,7 @@ func CheckTxns(ops []Op) TxnReport {
 	for _, k := range s.keys {
 		s.checkPlaces(k)
 		s.checkLost(k)
+		s.checkLate(k)
 	}
 	g := s.graph()
 	report := TxnReport{Txns: s.counted(), Keys: len(s.keys), Edges: g.count, Anomalies: s.anomalies}

@@ -35,7 +35,7 @@ type Env struct {
 	Breakpoints string         // the nodes' RAFTKV_FAULT_BREAK
 
 	mu    sync.Mutex
-	probe int // guarded by mu; numbers the keys of stale-read probes
+	probe int // guarded by mu; numbers the keys of probeKey
 }
 
 // Fault is an active fault.
@@ -106,6 +106,14 @@ func (e *Env) roles(r *rand.Rand) (leader *fleet.Node, others []*fleet.Node, err
 	}
 	r.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	return leader, others, nil
+}
+
+// probeKey returns a new key that stays in the group.
+func (e *Env) probeKey(prefix string) string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.probe++
+	return fmt.Sprintf("%s:%s%d", prefix, e.Tag, e.probe)
 }
 
 // pick returns a random node.

@@ -46,6 +46,8 @@ var kinds = []*kind{
 	{"pause-followers", pauses, pauseFollowers},
 	{"pause-stale", alone, pauseStale},
 	{"hang-follower", alone, hangFollower},
+	{"pause-forwarder", alone, pauseForwarder},
+	{"hold-follower", alone, holdFollower},
 	{"kill-leader", restarts, killLeader},
 	{"kill-follower", restarts, killFollower},
 	{"kill-majority", restarts, killMajority},
@@ -63,14 +65,12 @@ var kinds = []*kind{
 	{"clock-drift", clocks, clockDrift},
 }
 
-// WithoutClocks returns the kinds that do not set clocks, and so work without the faults build tag.
-func WithoutClocks() (names []string) {
-	for _, k := range kinds {
-		if k.group != clocks {
-			names = append(names, k.name)
-		}
-	}
-	return names
+// forwardingKinds need forwarding ports, and a slot that stays in each group.
+var forwardingKinds = []string{"hang-follower", "pause-forwarder", "hold-follower", "pause-relay", "hold-router"}
+
+// NeedsFaultsTag reports whether a fault sets clocks or holds a move, which an ordinary binary does not allow.
+func NeedsFaultsTag(name string) bool {
+	return find(name).group == clocks || name == "split-move" || name == "pause-move" || slices.Contains(MoveKills(), name)
 }
 
 // SendsCommands reports whether a fault may need more than the status of the group that it hits.

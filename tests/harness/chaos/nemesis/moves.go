@@ -37,6 +37,8 @@ var groupKinds = []*kind{
 	{"isolate-group", networks, isolateGroup},
 	{"split-move", alone, splitMove},
 	{"pause-move", alone, pauseMove},
+	{"pause-relay", alone, pauseRelay},
+	{"hold-router", alone, holdRouter},
 }
 
 // moveKills has a fault for each step and role, which kills that group's leader.
@@ -63,10 +65,10 @@ func MoveKills() []string { return kindNames(moveKills) }
 func ShardedNames() []string { return kindNames(slices.Concat(kinds, groupKinds)) }
 
 // LifecycleNames returns the faults for a cluster whose groups change. A point in time needs the right clocks, and
-// pause-stale and hang-follower need a slot that stays in each group.
+// pause-stale and forwardingKinds need a slot that stays in each group.
 func LifecycleNames() []string {
 	return slices.DeleteFunc(append(ShardedNames(), MoveKills()...), func(name string) bool {
-		return find(name).group == clocks || name == "pause-stale" || name == "hang-follower"
+		return find(name).group == clocks || name == "pause-stale" || slices.Contains(forwardingKinds, name)
 	})
 }
 

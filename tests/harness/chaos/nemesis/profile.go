@@ -33,7 +33,8 @@ func CombinedNames(f Features) []string {
 		all = slices.Concat(all, learnerKinds)
 	}
 	return slices.DeleteFunc(kindNames(all), func(name string) bool {
-		return find(name).group == clocks || name == "hang-follower" && !f.Forwarding || f.Volumes && slices.Contains(directoryKinds, name)
+		return find(name).group == clocks || !f.Forwarding && slices.Contains(forwardingKinds, name) ||
+			f.Volumes && slices.Contains(directoryKinds, name)
 	})
 }
 

@@ -3,7 +3,7 @@
 // Package nemesis injects the faults of a chaos run: network, process, disk and clock faults,
 // membership changes and leadership transfers. The schedule depends only on the seed. A role such
 // as the leader is resolved to a node, and recorded, when the fault starts. The package runs no
-// clients except to provoke stale reads.
+// clients except to provoke stale reads and late writes.
 package nemesis
 
 import (

@@ -55,10 +55,7 @@ func (e *Env) staleRound(r *rand.Rand) error {
 	if err != nil {
 		return err
 	}
-	e.mu.Lock()
-	e.probe++
-	key := fmt.Sprintf("stale:%s%d", e.Tag, e.probe)
-	e.mu.Unlock()
+	key := e.probeKey("stale")
 	ctx := context.Background()
 	beside := e.Places[others[0].Index]
 	if err := e.write(ctx, beside, key); err != nil {

@@ -20,7 +20,8 @@ type Impairment struct {
 	MTU       int     // drop larger packets without an ICMP error; 0 for no limit
 	Loss      float64 // the share of the packets to drop
 	Delay     time.Duration
-	Rate      int // bytes per second; 0 for no limit
+	Rate      int  // bytes per second; 0 for no limit
+	Hold      bool // keep the packets, and deliver them when the impairment is healed
 }
 
 const (
@@ -74,6 +75,7 @@ type impairedPath struct {
 	impairments []*Impairment
 	idleAt      time.Time // when the rate allows the next packet
 	queue       chan queuedFrame
+	held        []queuedFrame // oldest first
 }
 
 type queuedFrame struct {
@@ -104,6 +106,12 @@ func (s *shaper) remove(p Path, im *Impairment) (last bool) {
 	defer s.mu.Unlock()
 	path := s.paths[p]
 	path.impairments = slices.DeleteFunc(path.impairments, func(other *Impairment) bool { return other == im })
+	if !path.holds() {
+		for _, f := range path.held {
+			path.enqueue(f)
+		}
+		path.held = nil
+	}
 	return len(path.impairments) == 0
 }
 
@@ -117,6 +125,7 @@ func (s *shaper) run() {
 	defer s.mu.Unlock()
 	for _, path := range s.paths {
 		close(path.queue)
+		path.held = nil
 	}
 }
 
@@ -126,11 +135,23 @@ func (s *shaper) forward(frame []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	path := s.paths[Path{From: int(packet[sourceSubnet]) - 1, To: int(packet[targetSubnet]) - 1}]
-	if due, passes := path.schedule(packet); passes {
-		select {
-		case path.queue <- queuedFrame{bytes.Clone(frame), due}:
-		default:
-		}
+	switch due, passes := path.schedule(packet); {
+	case !passes:
+	case !path.holds():
+		path.enqueue(queuedFrame{bytes.Clone(frame), due})
+	case len(path.held) < maxQueued:
+		path.held = append(path.held, queuedFrame{bytes.Clone(frame), due})
+	}
+}
+
+func (p *impairedPath) holds() bool {
+	return slices.ContainsFunc(p.impairments, func(im *Impairment) bool { return im.Hold })
+}
+
+func (p *impairedPath) enqueue(f queuedFrame) {
+	select {
+	case p.queue <- f:
+	default:
 	}
 }
 

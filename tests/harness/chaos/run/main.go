@@ -81,9 +81,9 @@ func parse() (*settings, error) {
 	flag.BoolVar(&s.Untimed, "untimed", false, "allow a minute for each recovery, on a busy machine")
 	flag.BoolVar(&s.keep, "keep", false, "keep all files, even on success")
 	flag.StringVar(&s.profile, "profile", "", combined+" draws the cluster's features from the seed; "+liveness+" makes faults permanent; "+memory+" loads nodes under memory limits")
-	flag.StringVar(&s.Binary, "binary", "", "with -profile "+memory+" or "+liveness+", the binary to test instead of building one")
+	flag.StringVar(&s.Binary, "binary", "", "the binary to test instead of building one; not with -profile "+combined)
 	flag.BoolVar(&s.list, "list", false, "with -profile "+memory+", print the seeds' scenarios without running them")
-	flag.IntVar(&s.seeds, "seeds", 1, "number of consecutive seeds to run with -profile, from -seed or 1")
+	flag.IntVar(&s.seeds, "seeds", 1, "number of consecutive seeds to run, from -seed or 1")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		return nil, fmt.Errorf("unknown argument %q", flag.Arg(0))
@@ -107,6 +107,9 @@ func parse() (*settings, error) {
 	}
 	if s.profile != "" {
 		return s, workload.Known(s.Workloads)
+	}
+	if s.seeds > 1 && (slices.Contains(s.Faults, pressure) || slices.Contains(s.Faults, lifecycle)) {
+		return nil, errors.New("-seeds repeats only the run with faults, not " + pressure + " or " + lifecycle)
 	}
 	s.withPressure = faults == "" && s.Groups == 1 || slices.Contains(s.Faults, pressure)
 	s.withLifecycle = faults == "" && s.Groups > 2 || slices.Contains(s.Faults, lifecycle)
@@ -194,8 +197,8 @@ func (s *settings) inside() (code int, err error) {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if s.profile != "" {
-		return s.runProfile(ctx)
+	if s.profile != "" || s.seeds > 1 {
+		return s.runSeeds(ctx)
 	}
 	size := fmt.Sprint(s.Nodes, " nodes")
 	if s.Groups > 1 {

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -31,12 +32,10 @@ func (s *settings) checkProfile() (err error) {
 		return fmt.Errorf("-profile must be %s, %s or %s, not %q", combined, liveness, memory, s.profile)
 	case s.list && s.profile != memory:
 		return errors.New("-list needs -profile memory")
-	case s.Binary != "" && s.profile != memory && s.profile != liveness:
-		return errors.New("-binary needs -profile memory or liveness")
-	case s.seeds < 1 || s.seeds > 1 && s.profile == "":
-		return errors.New("-seeds needs -profile, and must be at least 1")
-	case s.profile == "":
-		return nil
+	case s.Binary != "" && s.profile == combined:
+		return errors.New("-profile combined builds its own binary")
+	case s.seeds < 1:
+		return errors.New("-seeds must be at least 1")
 	}
 	given := map[string]bool{}
 	flag.Visit(func(f *flag.Flag) { given[f.Name] = true })
@@ -46,7 +45,7 @@ func (s *settings) checkProfile() (err error) {
 	if s.profile == memory && (given["groups"] || given["encrypt"] || given["rtt"] || s.Nodes != 3) {
 		return errors.New("-profile memory draws the cluster and its faults from the seed")
 	}
-	if !given["backups"] {
+	if s.profile != "" && !given["backups"] {
 		s.Backups = map[string]time.Duration{combined: 10 * time.Second}[s.profile]
 	}
 	if s.seeds > 1 || s.list {
@@ -66,8 +65,8 @@ func (s *settings) previousBinary() (string, error) {
 	return proc.PreviousBinary()
 }
 
-// runProfile runs consecutive seeds, each in its own directory, and prints a line for each at the end.
-func (s *settings) runProfile(ctx context.Context) (code int, err error) {
+// runSeeds runs consecutive seeds, each in its own directory, and prints a line for each at the end.
+func (s *settings) runSeeds(ctx context.Context) (code int, err error) {
 	var table strings.Builder
 	var outages chaos.Outages
 	places := chaos.Places{}
@@ -77,7 +76,7 @@ func (s *settings) runProfile(ctx context.Context) (code int, err error) {
 		if err := os.Mkdir(s.Dir, 0o700); err != nil {
 			return 0, err
 		}
-		fmt.Printf("\nchaos: the %s profile, seed %d\n", s.profile, s.Seed)
+		fmt.Printf("\nchaos: the %s profile, seed %d\n", cmp.Or(s.profile, "default"), s.Seed)
 		began, outcome := time.Now(), "FAILED"
 		res, details, runErr := s.runSeed(ctx)
 		if runErr == nil {
@@ -114,6 +113,12 @@ func (s *settings) runSeed(ctx context.Context) (res *chaos.Result, details stri
 	if s.profile == combined {
 		res, err = chaos.Combined(ctx, s.Options, os.Getenv(proc.PreviousEnv))
 		return res, chaos.DrawProfile(s.Seed).String(), err
+	}
+	if s.profile == "" {
+		if res, err = chaos.Run(ctx, s.Options); err != nil {
+			return nil, "", err
+		}
+		return res, res.Unknown.String(), nil
 	}
 	if res, err = chaos.Liveness(ctx, s.Options); err != nil {
 		return nil, "", err

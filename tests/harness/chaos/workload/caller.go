@@ -37,9 +37,11 @@ const (
 // Limits of one operation. The server waits up to 3 s for a leader and up to 10 s for a logged
 // command. A client that gives up earlier does not know the outcome.
 const (
-	dialTime   = time.Second
-	replyTime  = 5 * time.Second
-	callTime   = 9 * time.Second
+	dialTime  = time.Second
+	replyTime = 5 * time.Second
+	callTime  = 9 * time.Second
+	// extraWait lets a client outwait the server, which answers every write within 30 s.
+	extraWait  = 30 * time.Second
 	maxHops    = 4
 	ownNodeOdd = 8 // one in this many operations goes to the local node even if the leader is known
 )
@@ -95,7 +97,8 @@ type caller struct {
 	cluster *redis.ClusterClient     // only in the mode Cluster
 	leader  string                   // address that answered a write last, "" for none
 	calls   int
-	written atomic.Int64 // bytes accepted by the kernel across all connections
+	extra   time.Duration // added to replyTime and callTime
+	written atomic.Int64  // bytes accepted by the kernel across all connections
 
 	overHTTP  bool                 // call uses the HTTP port, whatever the mode
 	httpConns map[string]*httpConn // by address
@@ -165,7 +168,7 @@ func (c *caller) client(addr string) *redis.Client {
 	opts := &redis.Options{
 		Addr: addr, Username: c.place.User, Password: c.place.Password, MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true, PoolSize: 2,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
-		Dialer:                   c.dial, DialTimeout: replyTime, ReadTimeout: replyTime, ContextTimeoutEnabled: true,
+		Dialer:                   c.dial, DialTimeout: replyTime, ReadTimeout: replyTime + c.extra, ContextTimeoutEnabled: true,
 	}
 	if c.mode == Follower {
 		opts.OnConnect = func(ctx context.Context, cn *redis.Conn) error { return cn.ReadOnly(ctx).Err() }
@@ -204,7 +207,7 @@ func (c *caller) call(ctx context.Context, reads bool, commands ...[]any) answer
 // callAndKeep is like call, but also returns the connection that replied, or nil. The caller must
 // close it.
 func (c *caller) callAndKeep(ctx context.Context, reads bool, commands ...[]any) (answer, *redis.Conn) {
-	ctx, cancel := context.WithTimeout(ctx, callTime)
+	ctx, cancel := context.WithTimeout(ctx, callTime+c.extra)
 	defer cancel()
 	if c.mode == Cluster {
 		before := c.written.Load()

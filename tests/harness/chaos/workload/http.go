@@ -61,7 +61,7 @@ func (r httpResponse) failure() error {
 
 // callHTTP posts one command, or a transaction from MULTI to EXEC, to the side's own node. The answer has only the last reply.
 func (c *caller) callHTTP(ctx context.Context, commands [][]any) answer {
-	ctx, cancel := context.WithTimeout(ctx, callTime)
+	ctx, cancel := context.WithTimeout(ctx, callTime+c.extra)
 	defer cancel()
 	request := httpRequest{method: http.MethodPost, path: "/", body: commands[0]}
 	if c.calls++; len(commands) > 1 {
@@ -153,7 +153,7 @@ func (c *caller) roundTrip(ctx context.Context, addr string, request httpRequest
 		}
 		c.httpConns[addr] = &httpConn{conn, bufio.NewReader(conn)}
 	}
-	deadline := time.Now().Add(replyTime)
+	deadline := time.Now().Add(replyTime + c.extra)
 	if limit, limited := ctx.Deadline(); limited && limit.Before(deadline) {
 		deadline = limit
 	}

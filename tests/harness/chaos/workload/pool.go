@@ -34,7 +34,7 @@ var postable = []check.Workload{
 // administration.
 func Permissions() []any {
 	rules := []any{"+@all", "-@admin", "-@dangerous", "+keys", "&probe", "&" + newsPrefix + "*", "&" + shardPrefix + "*"}
-	for _, prefix := range slices.Concat([]check.Workload{"probe", "stale", "scratch", "chain", "filler", "ballast"}, All, optional) {
+	for _, prefix := range slices.Concat([]check.Workload{"probe", "stale", "late", "scratch", "chain", "filler", "ballast"}, All, optional) {
 		rules = append(rules, fmt.Sprintf("~%s:*", prefix))
 	}
 	return rules

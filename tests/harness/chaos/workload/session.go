@@ -131,6 +131,14 @@ func NewSession(rec *Recorder, p Place, mode Mode) *Session {
 	return &Session{rec: rec, id: int(rec.clients.Add(1)), caller: newCaller(p, mode), loaded: map[string]bool{}}
 }
 
+// NewWaitingSession returns a client of its side's forwarding port or HTTP port that waits for the server's answer,
+// where other clients give up.
+func NewWaitingSession(rec *Recorder, p Place, overHTTP bool) *Session {
+	s := NewSession(rec, p, Forwarded)
+	s.caller.extra, s.caller.overHTTP = extraWait, overHTTP
+	return s
+}
+
 // Close closes the client's connections.
 func (s *Session) Close() { s.caller.close() }
 

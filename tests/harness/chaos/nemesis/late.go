@@ -1,0 +1,190 @@
+//go:build linux
+
+package nemesis
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/harness/chaos/check"
+	"github.com/raftkv/raftkv/tests/harness/chaos/fleet"
+	"github.com/raftkv/raftkv/tests/harness/chaos/network"
+	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
+)
+
+// This file has the faults that provoke late writes. Each delays writes on their way to the leader until their clients
+// have got UNKNOWN and have written again. It brings its own clients, because the others give up before some of these
+// answers, and move on to other keys.
+
+const (
+	// lateWriters is the number of clients. Every fourth uses HTTP.
+	lateWriters = 8
+	// maxDelay ends a fault whose clients still wait. A follower answers UNKNOWN after 10 s without progress.
+	maxDelay = 15 * time.Second
+	// forwarderPause outlasts that timeout, which therefore expires as the follower resumes.
+	forwarderPause = 11 * time.Second
+	rewritePause   = 20 * time.Millisecond
+)
+
+// A delay is one attempt to provoke late writes.
+type delay struct {
+	ports   []*fleet.Node // the clients' nodes
+	retryAt *fleet.Node   // their node after an error; nil to stay
+	limit   time.Duration
+	inject  func() (*Fault, error)
+}
+
+// pauseRelay pauses a node that runs the routed commands of other groups. Each router chooses that node by itself, so the
+// fault tries one node after the other until a client gets UNKNOWN.
+func pauseRelay(e *Env, r *rand.Rand) (*Fault, error) {
+	leader, others, err := e.roles(r)
+	if err != nil {
+		return nil, err
+	}
+	var delays []delay
+	for _, n := range append(others, leader) {
+		delays = append(delays, delay{ports: e.routers(r), limit: maxDelay, inject: e.pausing(n)})
+	}
+	return e.delaying(delays...), nil
+}
+
+// pauseForwarder pauses a follower while it forwards writes.
+func pauseForwarder(e *Env, r *rand.Rand) (*Fault, error) {
+	_, others, err := e.roles(r)
+	if err != nil {
+		return nil, err
+	}
+	return e.delaying(delay{ports: others[:1], limit: forwarderPause, inject: e.pausing(others[0])}), nil
+}
+
+// holdFollower holds what a follower sends to its group, and delivers it late.
+func holdFollower(e *Env, r *rand.Rand) (*Fault, error) {
+	leader, others, err := e.roles(r)
+	if err != nil {
+		return nil, err
+	}
+	return e.delaying(delay{ports: others[:1], retryAt: leader, limit: maxDelay, inject: e.holding(others[0])}), nil
+}
+
+// holdRouter holds what a node of another group sends to this group, and delivers it late.
+func holdRouter(e *Env, r *rand.Rand) (*Fault, error) {
+	leader, _, err := e.roles(r)
+	if err != nil {
+		return nil, err
+	}
+	router := e.routers(r)[:1]
+	return e.delaying(delay{ports: router, retryAt: leader, limit: maxDelay, inject: e.holding(router[0])}), nil
+}
+
+// routers returns the nodes of the other groups in random order.
+func (e *Env) routers(r *rand.Rand) (nodes []*fleet.Node) {
+	for _, g := range e.Groups {
+		if g != e.Fleet {
+			nodes = append(nodes, g.Nodes...)
+		}
+	}
+	r.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	return nodes
+}
+
+func (e *Env) pausing(n *fleet.Node) func() (*Fault, error) {
+	return func() (*Fault, error) { return e.paused([]*fleet.Node{n}), nil }
+}
+
+func (e *Env) holding(n *fleet.Node) func() (*Fault, error) {
+	return func() (*Fault, error) {
+		heal, err := e.Fleet.Net.Impair(between([]*fleet.Node{n}, e.peers(n)), network.Impairment{Hold: true})
+		return &Fault{Nodes: []string{n.Name}, heal: heal}, err
+	}
+}
+
+// delaying runs the delays in turn until a client gets UNKNOWN. Healing the fault waits for that.
+func (e *Env) delaying(delays ...delay) *Fault {
+	var (
+		running  sync.WaitGroup
+		nodes    []string
+		answered int64
+		err      error
+	)
+	running.Go(func() {
+		for i := 0; i < len(delays) && answered == 0 && err == nil; i++ {
+			var hit []string
+			hit, answered, err = e.delayWrites(delays[i])
+			nodes = slices.Concat(nodes, hit)
+		}
+	})
+	f := &Fault{}
+	f.heal = func() error {
+		running.Wait()
+		f.Nodes, f.Note = nodes, fmt.Sprint(answered, " answered UNKNOWN")
+		return err
+	}
+	return f
+}
+
+// delayWrites injects a fault while clients write, and heals it once each has had a later write acknowledged. It returns
+// the affected nodes and the number of UNKNOWN answers.
+func (e *Env) delayWrites(d delay) (nodes []string, answered int64, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), d.limit+settleTimeout)
+	defer cancel()
+	var connected, writing sync.WaitGroup
+	w := &lateWrites{Env: e}
+	connected.Add(lateWriters)
+	for i := range lateWriters {
+		port := d.ports[i%len(d.ports)]
+		writing.Go(func() { w.run(ctx, port, cmp.Or(d.retryAt, port), i%4 == 3, &connected) })
+	}
+	connected.Wait()
+	time.Sleep(queueTime) // let writes get in flight
+	f, err := d.inject()
+	w.injected.Store(true)
+	if err != nil {
+		writing.Wait()
+		return nil, 0, err
+	}
+	heal := sync.OnceValue(f.heal)
+	late := time.AfterFunc(d.limit, func() { _ = heal() }) // the call below returns the error
+	defer late.Stop()
+	writing.Wait()
+	return f.Nodes, w.answered.Load(), errors.Join(heal(), ctx.Err())
+}
+
+// lateWrites is the state that the clients of one delay share.
+type lateWrites struct {
+	*Env
+	injected atomic.Bool
+	answered atomic.Int64
+}
+
+// run appends to a new key until a write that began after the injection is acknowledged. Appends keep their order, so
+// the final read shows a late one.
+func (w *lateWrites) run(ctx context.Context, port, retryAt *fleet.Node, overHTTP bool, connected *sync.WaitGroup) {
+	op := check.Op{Workload: check.Appends, Kind: check.Append, Key: w.probeKey("late")}
+	s := workload.NewWaitingSession(w.Recorder, w.Places[port.Index], overHTTP)
+	defer func() { s.Close() }()
+	op.Arg = s.Token()
+	s.Do(ctx, op)
+	connected.Done()
+	for connected.Wait(); ctx.Err() == nil; {
+		last := w.injected.Load()
+		op.Arg = s.Token()
+		switch result := s.Do(ctx, op); {
+		case result.Outcome == check.OK && last:
+			return
+		case result.Outcome == check.OK:
+			continue
+		case result.AnsweredUnknown():
+			w.answered.Add(1)
+		}
+		s.Close() // a router closes the connection after UNKNOWN
+		s = workload.NewWaitingSession(w.Recorder, w.Places[retryAt.Index], overHTTP)
+		pause(ctx, rewritePause)
+	}
+}
