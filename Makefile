@@ -98,7 +98,8 @@ compat: ## compare the replies to random commands with those of a real Redis
 		-seeds $(or $(SEEDS),$(if $(SEED),1,10)) $(TARGETS:%=-targets %) $(BINARY:%=-binary %)
 chaos: ## inject faults into a real cluster, and check what its clients saw
 	$(call HARNESS,chaos/run) -nodes $(or $(NODES),3) $(RUN_GROUPS) -seed $(or $(SEED),0) -duration $(or $(DURATION),$(if $(PROFILE),40s,4m)) -faults "$(ONLY)" \
-		$(if $(ENCRYPT),-encrypt) $(RTT:%=-rtt %) $(if $(UNTIMED),-untimed) $(PROFILE:%=-profile %) $(SEEDS:%=-seeds %) $(BINARY:%=-binary %) $(if $(LIST),-list)
+		$(if $(ENCRYPT),-encrypt) $(RTT:%=-rtt %) $(if $(UNTIMED),-untimed) $(PROFILE:%=-profile %) $(SEEDS:%=-seeds %) $(BINARY:%=-binary %) $(if $(LIST),-list) \
+		$(WORKLOADS:%=-workloads %)
 soak: build ## run mixed traffic with regular failovers, and check for lost writes, other elections and leaks
 	$(call HARNESS,bench/soak) -duration $(or $(DURATION),1h) -every $(or $(EVERY),1m) $(RATE:%=-rate %) $(KEYS:%=-keys %) -data "$(DATA)"
 clients: ## run real client libraries through the leader's faults, compared with Redis

@@ -30,14 +30,15 @@ const (
 	maxDelay = 15 * time.Second
 	// forwarderPause outlasts that timeout, which therefore expires as the follower resumes.
 	forwarderPause = 11 * time.Second
-	rewritePause   = 20 * time.Millisecond
+	// sweepTime is enough for a follower to notice that its log has stopped.
+	sweepTime    = 500 * time.Millisecond
+	rewritePause = 20 * time.Millisecond
 )
 
 // A delay is one attempt to provoke late writes.
 type delay struct {
 	ports   []*fleet.Node // the clients' nodes
 	retryAt *fleet.Node   // their node after an error; nil to stay
-	limit   time.Duration
 	inject  func() (*Fault, error)
 }
 
@@ -50,18 +51,30 @@ func pauseRelay(e *Env, r *rand.Rand) (*Fault, error) {
 	}
 	var delays []delay
 	for _, n := range append(others, leader) {
-		delays = append(delays, delay{ports: e.routers(r), limit: maxDelay, inject: e.pausing(n)})
+		delays = append(delays, delay{ports: e.routers(r), inject: e.pausing(n)})
 	}
 	return e.delaying(delays...), nil
 }
 
-// pauseForwarder pauses a follower while it forwards writes.
+// pauseForwarder pauses a follower while it forwards writes. Its incoming traffic is held meanwhile, or it would usually
+// catch up on resuming, before it could answer UNKNOWN.
 func pauseForwarder(e *Env, r *rand.Rand) (*Fault, error) {
-	_, others, err := e.roles(r)
+	leader, others, err := e.roles(r)
 	if err != nil {
 		return nil, err
 	}
-	return e.delaying(delay{ports: others[:1], limit: forwarderPause, inject: e.pausing(others[0])}), nil
+	n, follower := others[0], others[:1]
+	return e.delaying(delay{ports: follower, retryAt: leader, inject: func() (*Fault, error) {
+		release, err := e.Fleet.Net.Impair(between(e.peers(n), follower), network.Impairment{Hold: true})
+		if err != nil {
+			return nil, err
+		}
+		time.Sleep(sweepTime)
+		n.Pause()
+		time.Sleep(forwarderPause) // this pause is the fault
+		n.Resume()
+		return &Fault{Nodes: names(follower), heal: release}, nil
+	}}), nil
 }
 
 // holdFollower holds what a follower sends to its group, and delivers it late.
@@ -70,7 +83,7 @@ func holdFollower(e *Env, r *rand.Rand) (*Fault, error) {
 	if err != nil {
 		return nil, err
 	}
-	return e.delaying(delay{ports: others[:1], retryAt: leader, limit: maxDelay, inject: e.holding(others[0])}), nil
+	return e.delaying(delay{ports: others[:1], retryAt: leader, inject: e.holding(others[0], r)}), nil
 }
 
 // holdRouter holds what a node of another group sends to this group, and delivers it late.
@@ -80,7 +93,7 @@ func holdRouter(e *Env, r *rand.Rand) (*Fault, error) {
 		return nil, err
 	}
 	router := e.routers(r)[:1]
-	return e.delaying(delay{ports: router, retryAt: leader, limit: maxDelay, inject: e.holding(router[0])}), nil
+	return e.delaying(delay{ports: router, retryAt: leader, inject: e.holding(router[0], r)}), nil
 }
 
 // routers returns the nodes of the other groups in random order.
@@ -98,9 +111,14 @@ func (e *Env) pausing(n *fleet.Node) func() (*Fault, error) {
 	return func() (*Fault, error) { return e.paused([]*fleet.Node{n}), nil }
 }
 
-func (e *Env) holding(n *fleet.Node) func() (*Fault, error) {
+// holding holds what n sends to the group, and in half of the calls also the other direction.
+func (e *Env) holding(n *fleet.Node, r *rand.Rand) func() (*Fault, error) {
+	paths := between([]*fleet.Node{n}, e.peers(n))
+	if r.IntN(2) == 0 {
+		paths = bothWays([]*fleet.Node{n}, e.peers(n))
+	}
 	return func() (*Fault, error) {
-		heal, err := e.Fleet.Net.Impair(between([]*fleet.Node{n}, e.peers(n)), network.Impairment{Hold: true})
+		heal, err := e.Fleet.Net.Impair(paths, network.Impairment{Hold: true})
 		return &Fault{Nodes: []string{n.Name}, heal: heal}, err
 	}
 }
@@ -132,7 +150,7 @@ func (e *Env) delaying(delays ...delay) *Fault {
 // delayWrites injects a fault while clients write, and heals it once each has had a later write acknowledged. It returns
 // the affected nodes and the number of UNKNOWN answers.
 func (e *Env) delayWrites(d delay) (nodes []string, answered int64, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), d.limit+settleTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*maxDelay+settleTimeout)
 	defer cancel()
 	var connected, writing sync.WaitGroup
 	w := &lateWrites{Env: e}
@@ -150,7 +168,7 @@ func (e *Env) delayWrites(d delay) (nodes []string, answered int64, err error) {
 		return nil, 0, err
 	}
 	heal := sync.OnceValue(f.heal)
-	late := time.AfterFunc(d.limit, func() { _ = heal() }) // the call below returns the error
+	late := time.AfterFunc(maxDelay, func() { _ = heal() }) // the call below returns the error
 	defer late.Stop()
 	writing.Wait()
 	return f.Nodes, w.answered.Load(), errors.Join(heal(), ctx.Err())
