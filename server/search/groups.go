@@ -173,7 +173,7 @@ func (e *Engine) ask(ctx context.Context, group string, r groupRequest, timeout 
 		ctx, cancel = context.WithTimeout(ctx, maxWait+timeout+callMargin)
 		defer cancel()
 	}
-	response, err := gather.Call(ctx, e.Groups, e.searchTopic(), group, r)
+	response, err := gather.RetryUnknown(ctx, func() (groupResponse, error) { return e.searchTopic().Call(ctx, e.Groups.Call, group, r) })
 	if refused, ok := errors.AsType[*api.RefusedError](err); ok && refused.Reason == errPartTooLarge.Error() {
 		return groupResponse{Error: errPartTooLarge}, nil
 	} else if err != nil {

@@ -130,7 +130,7 @@ func (g *Gatherer) try(ctx context.Context, r Request, now int64) (parts [][]byt
 func (g *Gatherer) ask(ctx context.Context, group string, r Request) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	answer, err := Call(ctx, g.groups, g.topic, group, r)
+	answer, err := RetryUnknown(ctx, func() (response, error) { return g.topic.Call(ctx, g.groups.Call, group, r) })
 	if err != nil {
 		return response{}, &api.SlotDownError{Reason: "The query needs every group: " + err.Error()}
 	}

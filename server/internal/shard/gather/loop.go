@@ -20,7 +20,7 @@ const (
 // These errors make Repeat try again.
 var (
 	errUncovered = errors.New("the groups' parts omit or repeat a slot")
-	// ErrOutdated means that the groups disagree on something else than their slots, so holding moves would not help.
+	// ErrOutdated means that the groups disagree on something other than their slots, so holding moves would not help.
 	ErrOutdated = errors.New("a group is outdated")
 )
 
@@ -78,11 +78,11 @@ func Each[A any](state *shard.State, ask func(group string) (A, error)) (respons
 	return responses, cmp.Or(errs...)
 }
 
-// Call sends a read to a group's leader. If the outcome is unknown, that leader may have failed, so Call asks once more.
-func Call[Q, A any](ctx context.Context, groups api.Groups, topic api.Topic[Q, A], group string, request Q) (A, error) {
-	response, err := topic.Call(ctx, groups.Call, group, request)
+// RetryUnknown calls read, and once more if its outcome is unknown, because the group's leader may have failed.
+func RetryUnknown[A any](ctx context.Context, read func() (A, error)) (A, error) {
+	response, err := read()
 	if errors.Is(err, api.ErrUnknownOutcome) && ctx.Err() == nil {
-		return topic.Call(ctx, groups.Call, group, request)
+		return read()
 	}
 	return response, err
 }
