@@ -152,14 +152,14 @@ func (e *Env) delaying(delays ...delay) *Fault {
 func (e *Env) delayWrites(d delay) (nodes []string, answered int64, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*maxDelay+settleTimeout)
 	defer cancel()
-	var connected, writing sync.WaitGroup
+	var writing sync.WaitGroup
 	w := &lateWrites{Env: e}
-	connected.Add(lateWriters)
+	w.connected.Add(lateWriters)
 	for i := range lateWriters {
 		port := d.ports[i%len(d.ports)]
-		writing.Go(func() { w.run(ctx, port, cmp.Or(d.retryAt, port), i%4 == 3, &connected) })
+		writing.Go(func() { w.run(ctx, port, cmp.Or(d.retryAt, port), i%4 == 3) })
 	}
-	connected.Wait()
+	w.connected.Wait()
 	time.Sleep(queueTime) // let writes get in flight
 	f, err := d.inject()
 	w.injected.Store(true)
@@ -177,20 +177,21 @@ func (e *Env) delayWrites(d delay) (nodes []string, answered int64, err error) {
 // lateWrites is the state that the clients of one delay share.
 type lateWrites struct {
 	*Env
-	injected atomic.Bool
-	answered atomic.Int64
+	connected sync.WaitGroup // done when each client has sent its first write
+	injected  atomic.Bool
+	answered  atomic.Int64
 }
 
 // run appends to a new key until a write that began after the injection is acknowledged. Appends keep their order, so
 // the final read shows a late one.
-func (w *lateWrites) run(ctx context.Context, port, retryAt *fleet.Node, overHTTP bool, connected *sync.WaitGroup) {
+func (w *lateWrites) run(ctx context.Context, port, retryAt *fleet.Node, overHTTP bool) {
 	op := check.Op{Workload: check.Appends, Kind: check.Append, Key: w.probeKey("late")}
 	s := workload.NewWaitingSession(w.Recorder, w.Places[port.Index], overHTTP)
 	defer func() { s.Close() }()
 	op.Arg = s.Token()
 	s.Do(ctx, op)
-	connected.Done()
-	for connected.Wait(); ctx.Err() == nil; {
+	w.connected.Done()
+	for w.connected.Wait(); ctx.Err() == nil; {
 		last := w.injected.Load()
 		op.Arg = s.Token()
 		switch result := s.Do(ctx, op); {
