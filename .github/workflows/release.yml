@@ -97,6 +97,7 @@ jobs:
       - run: make push >.build/pushed && cat .build/pushed
         env:
           REGISTRY: ${{ vars.REGISTRY }}
+          CHART_REPOSITORY: ${{ vars.CHART_REPOSITORY }}
           REGISTRY_USER: ${{ vars.REGISTRY_USER || github.actor }}
           REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD || (vars.REGISTRY_USER == '' && github.token) || '' }}
       - uses: actions/attest@v4
@@ -129,6 +130,7 @@ jobs:
       - run: sh cmd/packaging/notes.sh "${GITHUB_REF_NAME#v}" "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" "$REGISTRY" >.build/notes.md
         env:
           REGISTRY: ${{ vars.REGISTRY }}
+          CHART_REPOSITORY: ${{ vars.CHART_REPOSITORY }}
       - run: gh release create "$GITHUB_REF_NAME" --title "RaftKV ${GITHUB_REF_NAME#v}" --notes-file .build/notes.md .build/release/*
         env:
           GH_TOKEN: ${{ github.token }}

@@ -16,6 +16,6 @@ END
 \`\`\`
 docker pull $registry/raftkv:$version           # the minimal image
 docker pull $registry/raftkv-drop-in:$version   # replaces a Redis container
-helm install kv oci://$registry/charts/raftkv --version $version
+helm install kv oci://$registry/${CHART_REPOSITORY:-charts/raftkv} --version $version
 \`\`\`
 END
