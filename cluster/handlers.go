@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/takeover"
 	"github.com/raftkv/raftkv/cluster/internal/write"
+	"github.com/raftkv/raftkv/cluster/lease"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -41,6 +42,10 @@ func (n *Node) registerHandlers() {
 	n.trans.Handle(rpc.KindForward, false, func(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
 		return n.commandForwarder.HandleForward(ctx, req)
 	})
+	n.trans.Handle(rpc.KindLeasedForward, false, func(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+		return n.commandForwarder.HandleLeased(ctx, req)
+	})
+	n.trans.Handle(rpc.KindStamp, false, func(context.Context, transport.Peer, []byte) ([]byte, error) { return lease.Stamp(), nil })
 	n.trans.Handle(rpc.KindProgress, false, func(_ context.Context, from transport.Peer, text []byte) ([]byte, error) {
 		return n.peers.HandleProgress(from.ID, text)
 	})

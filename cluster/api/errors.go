@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/raftkv/raftkv/cluster/lease"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -12,7 +13,11 @@ import (
 var (
 	// ErrNoLeader means that no leader was found in time.
 	ErrNoLeader = errors.New("no leader")
-	// ErrUnknownOutcome means that the command may have been applied, or may be applied later.
+	// ErrExpired is the form of ErrNoLeader for a command whose lease has expired.
+	ErrExpired error = &UnavailableError{Err: ErrNoLeader, Cause: "the command did not reach the log in time"}
+	// ErrUnknownOutcome means that the command may have been applied, or may still be applied. But it is never applied after a
+	// write that is submitted later to any node of its group. So whoever has sent a write to another node must let its lease
+	// expire before returning this error; see package lease.
 	ErrUnknownOutcome = errors.New("outcome unknown")
 	// ErrTooLarge means that the proposal exceeds the size limit.
 	ErrTooLarge = errors.New("command exceeds the maximum entry size")
@@ -54,6 +59,17 @@ func CauseSuffix(err error) string {
 		return ": " + e.Cause
 	}
 	return ""
+}
+
+// OutcomeOf classifies the error of a request for lease.Call.
+func OutcomeOf(err error) lease.Outcome {
+	switch {
+	case errors.Is(err, ErrUnknownOutcome):
+		return lease.Pending
+	case errors.Is(err, ErrExpired):
+		return lease.Late
+	}
+	return lease.Settled
 }
 
 // NotLeaderError indicates that another node is the leader. The command was not applied.

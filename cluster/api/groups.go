@@ -15,6 +15,9 @@ import (
 // state (Machine.Shards).
 type Groups interface {
 	GroupCalls
+	// CallWrite is like Call for a request that carries a client's write. The handler must propose that write under the lease
+	// in its context, and may return ErrExpired only if the request had no effect.
+	CallWrite(ctx context.Context, group, topic string, request []byte) ([]byte, error)
 	// Change returns once the home group has committed the new plan. Slots then move in the background. It
 	// refuses, and changes nothing, if the groups lack the resources for the moves.
 	Change(ctx context.Context, c GroupChange) error

@@ -6,6 +6,7 @@ package api
 import (
 	"iter"
 
+	"github.com/raftkv/raftkv/cluster/lease"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -34,6 +35,9 @@ type Proposal struct {
 	// Users is the ACL revision that authorized a forwarded proposal. If its user has changed since,
 	// the outcome is ErrOutdated. UserTag is the system.Tag of that user, or 0 to stand for any user.
 	Users, UserTag uint64
+	// Lease is set if the client waits at another node. The proposal is logged only while the lease is valid. Proposals
+	// that are submitted together must share it.
+	Lease *lease.Lease
 	// Done is called exactly once and must not block. It receives either the concatenated RESP
 	// replies, valid only during the call, or one of this package's errors. ErrUnknownOutcome means
 	// that the proposal may or may not take effect, and a PartialError means that its first

@@ -8,6 +8,7 @@ import (
 
 var (
 	errMuted   = errors.New("not sending Raft messages: disk is not responding")
+	errPinned  = errors.New("not campaigning: an entry from an earlier term is being submitted")
 	errAbstain = errors.New("not campaigning: disk is nearly full, state has diverged, data directory is an older copy, or entries did not commit")
 )
 
@@ -19,11 +20,20 @@ func (t *Transport) Mute(on bool) { t.muted.Store(on) }
 // accepts a leadership transfer.
 func (t *Transport) Abstain(on bool) { t.abstains.Store(on) }
 
+// PinTerm keeps this node from requesting votes until UnpinTerm is called as often. hashicorp/raft appends an entry in whichever
+// term it receives it. With the pin, that cannot be a term which this node wins after another leader has committed newer writes.
+func (t *Transport) PinTerm() { t.pins.Add(1) }
+
+// UnpinTerm undoes one call of PinTerm.
+func (t *Transport) UnpinTerm() { t.pins.Add(-1) }
+
 // checkCampaign returns an error if this node must not request votes.
 func (r *raftTransport) checkCampaign(transfer bool) error {
 	switch t := r.t; {
 	case t.muted.Load():
 		return errMuted
+	case t.pins.Load() > 0:
+		return errPinned
 	case t.abstains.Load() && !transfer:
 		return errAbstain
 	}

@@ -170,10 +170,11 @@ type Transport struct {
 	handlers     [256]atomic.Pointer[registration]
 	feeds        [streamGroupFeed + 1]atomic.Pointer[func(*Feed)]
 	tunnels      atomic.Pointer[func(Peer, net.Conn)]
-	gate         *gate       // see Admit
-	muted        atomic.Bool // see Mute
-	abstains     atomic.Bool // see Abstain
-	isolated     atomic.Bool // see Isolate
+	gate         *gate        // see Admit
+	muted        atomic.Bool  // see Mute
+	abstains     atomic.Bool  // see Abstain
+	pins         atomic.Int32 // see PinTerm
+	isolated     atomic.Bool  // see Isolate
 	start        sync.Once
 	quiesced     quiesceSet
 	intake       intakeMeter

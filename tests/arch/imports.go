@@ -39,7 +39,7 @@ type rule struct {
 var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature", "fsm/search/schema", "fsm/search/schema/expr", "fsm/shard", "fsm/types/timeseries/config", "fsm/wire"}
 
 // sharedOutsideFSM lists the packages that any package above the state machine may import.
-var sharedOutsideFSM = []string{"cluster/sys/sleep", "cluster/keyring"}
+var sharedOutsideFSM = []string{"cluster/sys/sleep", "cluster/keyring", "cluster/lease"}
 
 // machineAPI lists the packages that complete the API of fsm. A package that may import fsm may import them too.
 var machineAPI = []string{"fsm/evict", "fsm/rdb/indexes", "fsm/rdb/rdbfile", "fsm/shard/guard"}
@@ -135,6 +135,7 @@ var rules = []rule{
 	{"cluster/shard/groups", []string{"cluster/api", "cluster/faults", "cluster/internal/task", "fsm", "fsm/entry", "fsm/system", "resp"}},
 	{"cluster/internal/logadapter", nil},
 	{"cluster/keyring", nil},
+	{"cluster/lease", nil},
 	{"cluster/logstore", []string{"cluster/sys/statfs", "cluster/sys/atomicfile", "cluster/sys/ticker", "cluster/sys/maxprocs", "cluster/sys/uring"}},
 	// The offline tools may query other nodes, but never start one.
 	{"cluster/offline", []string{"cluster/coldstore", "cluster/api", "cluster/sys/atomicfile", "cluster/datadir", "cluster/describe", "cluster/logstore", "cluster/sys/statfs", "cluster/poison", "cluster/transport", "fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp"}},

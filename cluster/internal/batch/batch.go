@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/lease"
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
 )
@@ -45,6 +46,8 @@ type group struct {
 	take    uint64     // sequence number of the Take for which used and held are valid
 	used    int        // the group's bytes in the current entry
 	held    holdReason // why the group is being skipped, or 0
+	lease   lease.State
+	checked uint64 // value of Queue.leaseChecks for which lease is valid
 }
 
 // holdReason is why a group is skipped while an entry is filled.
@@ -68,8 +71,11 @@ type Queue struct {
 
 	mu            sync.Mutex // guards the fields below
 	items         []*Item
-	bytes         int // total size of items, excluding those above MaxUnchunked
-	numLarge      int // number of large items
+	bytes         int     // total size of items, excluding those above MaxUnchunked
+	numLarge      int     // number of large items
+	numLeased     int     // number of items with a lease
+	suspended     []*Item // taken out of items until their leases are renewed or expire
+	leaseChecks   uint64  // number of checkLeases calls
 	turn          turn
 	largeDeadline time.Time // groups that contain a large proposal do not expire before this time
 	lastSmall     time.Time // when small proposals were last taken while a large one waited
@@ -173,6 +179,9 @@ func (q *Queue) updateTotals(it *Item, n int) {
 	if it.large() {
 		q.numLarge += n
 	}
+	if it.Lease != nil {
+		q.numLeased += n
+	}
 }
 
 // Limits per entry.
@@ -193,10 +202,13 @@ const (
 //
 // A large proposal is returned alone. Large proposals alternate with each other and with batches of
 // small ones, so a small proposal waits for at most one chunk. Take also fails the remaining
-// proposals of refused groups.
+// proposals of refused groups, and suspends those whose leases are not valid.
 func (q *Queue) Take(maxBytes int) []*Item {
 	q.mu.Lock()
 	refused := q.removeRefused()
+	if q.numLeased > 0 {
+		q.suspendLapsed()
+	}
 	q.takeSeq++
 	p := picker{take: q.takeSeq, bytesLeft: maxBytes, commands: maxCommands, cost: maxCost, groupLimit: maxBytes}
 	large := q.nextLarge()
@@ -444,12 +456,12 @@ func (q *Queue) RefuseLater(it *Item, err error) {
 	it.group.refused = err
 }
 
-// TakeAll dequeues all items.
+// TakeAll dequeues all items, including the suspended ones.
 func (q *Queue) TakeAll() []*Item {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	all := q.items
-	q.items, q.bytes, q.numLarge = nil, 0, 0
+	all := append(q.items, q.suspended...)
+	q.items, q.suspended, q.bytes, q.numLarge, q.numLeased = nil, nil, 0, 0, 0
 	return all
 }
 

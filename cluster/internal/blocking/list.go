@@ -20,15 +20,16 @@ type List struct {
 	count    atomic.Int64 // number of waiters
 	work     atomic.Int64 // len(urgent) + len(ready)
 
-	mu       sync.Mutex            // guards the fields below
-	byKey    map[dbKey]*keyWaiters // keys that have waiters
-	urgent   []*Waiter             // waiters that must run in the next entry
-	ready    []*keyWaiters         // keys that may have new data, in signal order
-	bytes    int                   // total size of the forwarded waiters
-	lastSeq  uint64                // sequence number of the newest waiter
-	picks    uint64                // number of Pick calls
-	claimers claimPoll
-	closed   error // error for new waiters after Close
+	mu        sync.Mutex            // guards the fields below
+	byKey     map[dbKey]*keyWaiters // keys that have waiters
+	urgent    []*Waiter             // waiters that must run in the next entry
+	ready     []*keyWaiters         // keys that may have new data, in signal order
+	suspended []*Waiter             // waiters that were suspended; some may have been removed since
+	bytes     int                   // total size of the forwarded waiters
+	lastSeq   uint64                // sequence number of the newest waiter
+	picks     uint64                // number of Pick calls
+	claimers  claimPoll
+	closed    error // error for new waiters after Close
 }
 
 // Waiter is a blocking command that has not been served yet.
@@ -51,9 +52,10 @@ type Waiter struct {
 type state uint8
 
 const (
-	detached state = iota // not added yet, or finished
-	waiting               // in the list
-	inFlight              // in the list and in an entry whose outcome is pending
+	detached  state = iota // not added yet, or finished
+	waiting                // in the list
+	inFlight               // in the list and in an entry whose outcome is pending
+	suspended              // in the list, but passed over until its lease is renewed
 )
 
 // readOnly reports whether the command consumes nothing, like XREAD.
@@ -178,7 +180,7 @@ func (l *List) remove(w *Waiter) {
 // log entry may still serve it.
 func (l *List) Cancel(w *Waiter) {
 	l.mu.Lock()
-	waited := w.state == waiting
+	waited := w.state == waiting || w.state == suspended
 	if waited {
 		l.remove(w)
 	}
@@ -288,7 +290,7 @@ func (l *List) Refuse(err error, minAge time.Duration) {
 	for _, s := range l.byKey {
 		for q := s.first; q != nil; q = q.newer {
 			for p := q.first; p != nil; p = p.next {
-				if w := p.w; w.state == waiting && now.Sub(w.since) >= minAge && p == &w.nodes[0] {
+				if w := p.w; w.state != inFlight && now.Sub(w.since) >= minAge && p == &w.nodes[0] {
 					all = append(all, result{w, nil, err})
 				}
 			}

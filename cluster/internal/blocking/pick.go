@@ -27,7 +27,7 @@ func (l *List) Pick(serves Serves, fills func(func(fsm.Fill))) []*Waiter {
 	defer l.mu.Unlock()
 	l.picks++
 	p := picker{l: l, bytes: maxPickedBytes}
-	l.urgent = slices.DeleteFunc(l.urgent, func(w *Waiter) bool { return w.state != waiting || p.take(w, false) })
+	l.urgent = slices.DeleteFunc(l.urgent, func(w *Waiter) bool { return !l.available(w) || p.take(w, false) })
 	l.ready = slices.DeleteFunc(l.ready, func(s *keyWaiters) bool {
 		s.ready = p.scan(s, serves)
 		return !s.ready
@@ -110,12 +110,12 @@ func (p *picker) serve(l *queue, n int, afterWrites bool) {
 	}
 }
 
-// nextOf returns the first node of a queue whose waiter is not in flight.
+// nextOf returns the first node of a queue whose waiter is available.
 func (p *picker) nextOf(l *queue) *node {
 	if l.pick != p.l.picks {
 		l.pick, l.next = p.l.picks, l.first
 	}
-	for l.next != nil && l.next.w.state != waiting {
+	for l.next != nil && !p.l.available(l.next.w) {
 		l.next = l.next.next
 	}
 	return l.next

@@ -58,6 +58,9 @@ const (
 	KindIntent   transport.Kind = 104 // announces that the sender is about to do so
 
 	KindFork transport.Kind = 120 // asks a diverged node where its log parts from its leader's
+
+	KindStamp         transport.Kind = 140 // requests a lease.Stamp
+	KindLeasedForward transport.Kind = 141 // a grant from lease.Call, then the request of KindForward
 )
 
 // NewTopic returns the topic of a kind with a JSON request and response. By convention, a topic

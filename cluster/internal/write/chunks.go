@@ -78,6 +78,7 @@ func (p *Proposer) proposeChunk(it *batch.Item) {
 	f := &Inflight{Writers: []*resp.Writer{p.writer(it.Proto)}, done: make(chan struct{})}
 	if next.Last() {
 		part.Whole, part.Ticket, f.items = &it.Proposal.Proposal, it.Ticket, []*batch.Item{it}
+		f.leased = it.Lease != nil
 	} else {
 		f.partial = it
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/lease"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm/wire"
@@ -35,15 +36,17 @@ const (
 	forwardTooLarge
 	forwardOverloaded
 	forwardDiskFull
+	forwardExpired // only for a request with a lease
 )
 
 // forwardErrors maps status codes to errors. In each case the command was not executed.
 var forwardErrors = map[byte]error{
 	forwardTooLarge: api.ErrTooLarge, forwardOverloaded: api.ErrOverloaded, forwardDiskFull: api.ErrDiskFull,
+	forwardExpired: api.ErrExpired,
 }
 
 // Forward runs a command on the leader. It returns ErrUnknownOutcome if it cannot tell whether the
-// command was executed. While the leader has no capacity for the command, Forward waits.
+// command was executed. While the leader has no capacity for the command, Forward waits. ctx may have a lease.
 func (f *CommandForwarder) Forward(ctx context.Context, c api.Caller, args [][]byte) ([]byte, error) {
 	for {
 		reply, err := f.forward(ctx, c, args)
@@ -85,13 +88,29 @@ func (f *CommandForwarder) forward(ctx context.Context, c api.Caller, args [][]b
 }
 
 // send sends a command to one node. ErrNoLeader means that the command was not executed.
-func (f *CommandForwarder) send(ctx context.Context, id string, c api.Caller, args [][]byte) ([]byte, error) {
+func (f *CommandForwarder) send(ctx context.Context, id string, c api.Caller, args [][]byte) (reply []byte, err error) {
 	req := binary.AppendUvarint(nil, uint64(c.DB))
 	req = binary.AppendUvarint(req, uint64(c.Proto))
 	for _, a := range args {
 		req = append(binary.AppendUvarint(req, uint64(len(a))), a...)
 	}
-	text, err := f.Trans.Call(ctx, id, rpc.KindForward, req)
+	stamp := func() ([]byte, error) { return f.Trans.Call(ctx, id, rpc.KindStamp, nil) }
+	switch notSent := lease.Call(ctx, stamp, func(grant []byte) lease.Outcome {
+		reply, err = decodeResult(f.Trans.Call(ctx, id, rpc.KindLeasedForward, append(grant, req...)))
+		return api.OutcomeOf(err)
+	}); {
+	case notSent == nil:
+		return reply, err
+	case errors.Is(notSent, transport.ErrUnknownKind): // an older binary
+		return decodeResult(f.Trans.Call(ctx, id, rpc.KindForward, req))
+	case errors.Is(notSent, transport.ErrBusy):
+		return nil, errLeaderBusy
+	}
+	return nil, api.ErrNoLeader
+}
+
+// decodeResult is the inverse of encodeResult, given the outcome of the call.
+func decodeResult(text []byte, err error) ([]byte, error) {
 	switch {
 	case errors.Is(err, transport.ErrTooLarge): // nothing was sent
 		return nil, api.ErrTooLarge
@@ -109,6 +128,14 @@ func (f *CommandForwarder) send(ctx context.Context, id string, c api.Caller, ar
 		return nil, forwardErrors[text[0]]
 	}
 	return nil, api.ErrNoLeader
+}
+
+// HandleLeased is like HandleForward for a request that begins with its lease.
+func (f *CommandForwarder) HandleLeased(ctx context.Context, req []byte) ([]byte, error) {
+	if len(req) < lease.Size {
+		return nil, errors.New("malformed request")
+	}
+	return f.HandleForward(lease.NewContext(ctx, lease.Accept(req[:lease.Size])), req[lease.Size:])
 }
 
 // HandleForward executes a command forwarded by a follower.
@@ -139,6 +166,8 @@ func encodeResult(reply []byte, err error) []byte {
 		return append([]byte{forwardReply}, reply...)
 	case errors.Is(err, api.ErrUnknownOutcome):
 		return []byte{forwardUnknown}
+	case errors.Is(err, api.ErrExpired):
+		return []byte{forwardExpired}
 	case errors.As(err, &moved), errors.Is(err, api.ErrNoLeader), errors.Is(err, api.ErrShutdown), errors.Is(err, api.ErrRemoved):
 		return []byte{forwardNoLeader}
 	case errors.As(err, &refused):

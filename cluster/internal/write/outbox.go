@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/blocking"
 	"github.com/raftkv/raftkv/cluster/internal/forward"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/lease"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
@@ -43,12 +44,13 @@ type Outbox struct {
 	applying atomic.Pointer[Inflight]
 
 	state *replica.State
+	trans *transport.Transport
 	trace api.Trace // of the entry being completed; used only by the applier
 }
 
 // NewOutbox returns an empty outbox and subscribes it to the state machine's key signals.
 func NewOutbox(c *replica.State, m *fsm.Machine, t *transport.Transport, leaderWait time.Duration) *Outbox {
-	o := &Outbox{state: c, linger: batch.NewLinger(), blockedLinger: batch.NewLinger(), Waiters: blocking.New(minWaiterBytes)}
+	o := &Outbox{state: c, trans: t, linger: batch.NewLinger(), blockedLinger: batch.NewLinger(), Waiters: blocking.New(minWaiterBytes)}
 	o.Explain = func(err error) error { return err }
 	m.OnSignals(o.Waiters)
 	o.Queue = batch.New(maxStartedBytes, func() int { return maxProposal(c.Version()) }, o.linger.Arrive)
@@ -70,6 +72,7 @@ type Inflight struct {
 	waiters []*blocking.Waiter
 	items   []*batch.Item
 	partial *batch.Item    // the large proposal of which the entry holds a chunk other than the last, or nil
+	leased  bool           // some proposal has a lease
 	Writers []*resp.Writer // reply buffers: waiters first, then items
 	done    chan struct{}  // closed once the proposals are answered or requeued
 
@@ -84,6 +87,16 @@ type Inflight struct {
 	replied            bool
 	cut                bool // the entry's budget ran out
 	committed, applied time.Time
+}
+
+// leasesValid reports whether all proposals of f may be logged now.
+func (f *Inflight) leasesValid() bool {
+	if !f.leased {
+		return true
+	}
+	now := lease.Now()
+	return !slices.ContainsFunc(f.waiters, func(w *blocking.Waiter) bool { return w.Lease.State(now) != lease.Valid }) &&
+		!slices.ContainsFunc(f.items, func(it *batch.Item) bool { return it.Lease.State(now) != lease.Valid })
 }
 
 // add records that f is in flight. It must be called before f.data is passed to Raft.

@@ -123,10 +123,7 @@ func (p *Proposer) launch(f *Inflight) {
 		p.commit(f, func() { close(submitted) })
 		p.finished <- f
 	}()
-	select {
-	case <-submitted:
-	case <-f.done:
-	}
+	<-submitted // even if f has been abandoned, because later writes must not overtake it
 }
 
 // retire frees the slot of an overlapping entry that has an outcome.

@@ -227,21 +227,33 @@ func (p *Proposer) send(f *Inflight) {
 }
 
 // commit submits an entry to Raft, calls submitted once its position among this node's entries is
-// fixed, and waits until f.done is closed.
+// fixed or it is certain to get none, and waits until f.done is closed.
+//
+// This is the last check of the leases. The process may be paused right after it, but the entry still precedes all later writes:
+// those at this node wait for submitted, and the pin keeps the entry out of any term that follows another leader's.
 func (p *Proposer) commit(f *Inflight, submitted func()) {
 	r := p.State.Raft.Load()
 	f.proposed = time.Now()
+	p.Outbox.trans.PinTerm()
+	release := func() {
+		p.Outbox.trans.UnpinTerm()
+		submitted()
+	}
 	p.Outbox.add(f)
-	if p.Outbox.paused.Load() { // checked after add, so that no entry is appended once Drain has returned
+	if p.Outbox.paused.Load() || !f.leasesValid() { // checked after add, so that no entry is appended once Drain has returned
+		release()
 		p.Outbox.requeue(f)
 		return
 	}
 	var future raft.ApplyFuture
 	err := r.Do(func() raft.Future {
 		future = r.Apply(f.data, p.LeaderWait)
-		submitted()
+		release()
 		return future
 	})
+	if future == nil {
+		release()
+	}
 	switch {
 	case err == nil:
 		p.await(f, replica.OutcomeTimeout)
@@ -271,7 +283,9 @@ func (p *Proposer) newEntry(waiters []*blocking.Waiter, items []*batch.Item) *In
 	ps := make([]entry.Proposal, 0, n)
 	f.Writers = make([]*resp.Writer, 0, n)
 	add := func(it *api.Proposal) {
-		ps = append(ps, it.Proposal)
+		if ps = append(ps, it.Proposal); it.Lease != nil {
+			f.leased = true
+		}
 		if it.Ticket.Term != 0 && !it.Waits { // the forwarding follower builds the reply
 			f.Writers = append(f.Writers, nil)
 		} else {

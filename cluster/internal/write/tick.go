@@ -12,11 +12,14 @@ import (
 )
 
 // Sweep fails proposals that have waited too long for a leader. That includes clients blocked on a
-// key, since this node may be partitioned.
+// key, since this node may be partitioned. It also resumes or fails the proposals whose leases have lapsed.
 func (p *Proposer) Sweep() {
 	lastLeaderAt := time.Now()
 	for known := false; p.Tasks.Ctx.Err() == nil; {
-		p.Tasks.AwaitTick(!known || p.Outbox.Queue.Len() > 0 || p.Outbox.Waiters.Due() || p.Disk.Hung(), replica.SweepInterval)
+		suspended := p.Outbox.Queue.HasSuspended() || p.Outbox.Waiters.HasSuspended()
+		p.Tasks.AwaitTick(!known || suspended || p.Outbox.Queue.Len() > 0 || p.Outbox.Waiters.Due() || p.Disk.Hung(), replica.SweepInterval)
+		p.Outbox.Queue.Resume(time.Now().Add(p.LeaderWait))
+		p.Outbox.Waiters.Resume()
 		knew := known
 		leader, _, ok := p.Leadership.Leader()
 		if known = ok; known || knew {

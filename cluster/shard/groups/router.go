@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/lease"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -25,6 +26,7 @@ type header struct {
 	Version      uint64 // the caller's cluster version; 0 from binaries that support only feature.Sharding
 
 	Author *system.Stamp `json:",omitempty"` // the user behind a request to the home group; see api.WithAuthor
+	Grant  []byte        `json:",omitempty"` // from lease.Call; older binaries ignore it
 }
 
 // A response is one of these bytes and a body.
@@ -33,7 +35,11 @@ const (
 	statusRefused        // the body is the reason
 	statusNotLeader      // the body is the leader's Raft address, if known
 	statusUnknown        // the request may have taken effect
+	statusExpired        // only for a request with a Grant
 )
+
+// topicStamp requests a lease.Stamp. The router answers it itself.
+const topicStamp = "stamp"
 
 // audience selects the callers of a topic: only the groups in the directory, or any group.
 type audience bool
@@ -92,9 +98,34 @@ func (r *router) Handle(topic string, h api.GroupHandler) {
 
 // Call implements api.GroupCalls.
 func (r *router) Call(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
+	return r.awaitLeader(ctx, func() ([]byte, error) { return r.callLeader(ctx, group, header{Topic: topic}, request) })
+}
+
+// CallWrite implements api.Groups.
+func (r *router) CallWrite(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
+	stamp := func() ([]byte, error) { return r.callLeader(ctx, group, header{Topic: topicStamp}, nil) }
+	return r.awaitLeader(ctx, func() (response []byte, err error) {
+		notSent := lease.Call(ctx, stamp, func(grant []byte) lease.Outcome {
+			response, err = r.callLeader(ctx, group, header{Topic: topic, Grant: grant}, request)
+			return api.OutcomeOf(err)
+		})
+		switch {
+		case notSent == nil:
+			return response, err
+		case notSent.Error() == errOlderBinary(group).Error():
+			return r.callLeader(ctx, group, header{Topic: topic}, request)
+		case errors.Is(notSent, api.ErrUnknownOutcome):
+			return nil, fmt.Errorf("group %s has %w that answers", group, api.ErrNoLeader)
+		}
+		return nil, notSent
+	})
+}
+
+// awaitLeader repeats a call for up to LeaderWait while it finds no leader.
+func (r *router) awaitLeader(ctx context.Context, call func() ([]byte, error)) ([]byte, error) {
 	const retryInterval = 50 * time.Millisecond
 	for deadline := time.Now().Add(r.LeaderWait); ; sleep.For(ctx, retryInterval) {
-		response, err := r.callLeader(ctx, group, topic, request)
+		response, err := call()
 		if !errors.Is(err, api.ErrNoLeader) || ctx.Err() != nil || time.Now().After(deadline) {
 			return response, err
 		}
@@ -112,15 +143,15 @@ func (r *router) callWithTimeout(ctx context.Context, group, topic string, reque
 func (r *router) callOnce(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return r.callLeader(ctx, group, topic, request)
+	return r.callLeader(ctx, group, header{Topic: topic}, request)
 }
 
 // callLeader makes one attempt to reach a group's leader, starting with the last known leader.
-func (r *router) callLeader(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
+func (r *router) callLeader(ctx context.Context, group string, h header, request []byte) ([]byte, error) {
 	s := r.state()
 	if group == s.Self {
 		d := &destination{name: group, id: r.Machine.ClusterID(), addrs: []string{""}}
-		return r.callNodes(ctx, d, topic, request)
+		return r.callNodes(ctx, d, h, request)
 	}
 	peer, ok := s.Peer(group)
 	if !ok || len(peer.Nodes) == 0 {
@@ -140,7 +171,7 @@ func (r *router) callLeader(ctx context.Context, group, topic string, request []
 		d.next = hint.addr
 	}
 	defer func() { r.hints.Store(group, leaderHint{peer.ID, peer.Term, d.next}) }()
-	return r.callNodes(ctx, d, topic, request)
+	return r.callNodes(ctx, d, h, request)
 }
 
 // at returns a function like callOnce for whichever group has a node at one of addrs.
@@ -148,13 +179,14 @@ func (r *router) at(addrs ...string) api.CallFunc {
 	return func(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		return r.callNodes(ctx, &destination{name: group, addrs: addrs, next: addrs[0]}, topic, request)
+		return r.callNodes(ctx, &destination{name: group, addrs: addrs, next: addrs[0]}, header{Topic: topic}, request)
 	}
 }
 
-// callNodes tries each node of d once, and follows redirects. The empty address is this node.
-func (r *router) callNodes(ctx context.Context, d *destination, topic string, request []byte) ([]byte, error) {
-	h := header{Topic: topic, From: r.state().Self, FromID: r.Machine.ClusterID(), ToID: d.id, Version: r.Machine.Version()}
+// callNodes tries each node of d once, and follows redirects. The empty address is this node. It fills in the fields of h
+// that describe the two groups.
+func (r *router) callNodes(ctx context.Context, d *destination, h header, request []byte) ([]byte, error) {
+	h.From, h.FromID, h.ToID, h.Version = r.state().Self, r.Machine.ClusterID(), d.id, r.Machine.Version()
 	if d.name == shard.Home {
 		h.Author = api.AuthorOf(ctx)
 	}
@@ -172,6 +204,9 @@ func (r *router) callNodes(ctx context.Context, d *destination, topic string, re
 		switch response, err := r.send(ctx, addr, message); {
 		case errors.Is(err, api.ErrNotSent):
 			failure = fmt.Errorf("group %s has %w, or is unreachable: %w", d.name, api.ErrNoLeader, err)
+		case err == nil && len(response) > 0 && response[0] == statusExpired:
+			d.next = addr
+			return nil, api.ErrExpired
 		case err != nil || len(response) == 0 || response[0] >= statusUnknown:
 			return nil, fmt.Errorf("group %s did not answer: %w", d.name, api.ErrUnknownOutcome)
 		case response[0] == statusOK:
@@ -202,6 +237,8 @@ func (r *router) Serve(ctx context.Context, message []byte) []byte {
 		return append([]byte{statusOK}, response...)
 	case isMoved:
 		return append([]byte{statusNotLeader}, moved.Leader.Raft...)
+	case errors.Is(err, api.ErrExpired):
+		return []byte{statusExpired}
 	case errors.Is(err, api.ErrNoLeader), errors.Is(err, api.ErrShutdown), errors.Is(err, api.ErrRemoved):
 		return []byte{statusNotLeader}
 	case errors.Is(err, api.ErrUnknownOutcome), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
@@ -225,6 +262,8 @@ func (r *router) dispatch(ctx context.Context, message []byte) ([]byte, error) {
 		return nil, api.ErrNoLeader
 	case !self:
 		return nil, &api.NotLeaderError{Leader: leader}
+	case h.Topic == topicStamp:
+		return lease.Stamp(), nil
 	case !known:
 		return nil, errOlderBinary(s.Self)
 	case topic.audience == membersOnly && h.FromID != id && !s.Has(h.From, h.FromID):
@@ -241,6 +280,9 @@ func (r *router) dispatch(ctx context.Context, message []byte) ([]byte, error) {
 				return nil, err
 			}
 			ctx = api.WithAuthor(ctx, *h.Author)
+		}
+		if h.Grant != nil {
+			ctx = lease.NewContext(ctx, lease.Accept(h.Grant))
 		}
 		return topic.serve(ctx, h, request)
 	}

@@ -51,7 +51,7 @@ func (l *Link) run(ctx context.Context, c Change) ([]byte, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, workTimeout)
 	defer cancel()
-	reply, err := topicRun.Call(ctx, l.Groups.Call, shard.Home, c)
+	reply, err := topicRun.Call(ctx, l.Groups.CallWrite, shard.Home, c)
 	if errors.Is(err, api.ErrNoLeader) {
 		return nil, resp.ErrHomeDown
 	}

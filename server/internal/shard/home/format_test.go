@@ -23,6 +23,10 @@ func (g *recordingGroups) Call(_ context.Context, group, topic string, request [
 	return []byte("null"), nil
 }
 
+func (g *recordingGroups) CallWrite(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
+	return g.Call(ctx, group, topic, request)
+}
+
 // The bytes in this test are the ones that released binaries send, so they must not change.
 func TestWireFormat(t *testing.T) {
 	ctx, g := t.Context(), &recordingGroups{fakeGroups: fakeGroups{handlers: map[string]api.GroupHandler{}}}
