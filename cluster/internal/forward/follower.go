@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/batch"
+	"github.com/raftkv/raftkv/cluster/lease"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -19,29 +20,32 @@ import (
 // Follower holds this node's proposals while they are forwarded to the leader. It is safe for
 // concurrent use, and never calls a proposal's Done while holding its lock.
 type Follower struct {
-	o       Options
-	wake    chan struct{} // signals that there is something to send
-	linger  *batch.Linger
-	numSent atomic.Int64 // len(sent); lets Claim skip the lock when nothing is in flight
+	o        Options
+	wake     chan struct{} // signals that there is something to send
+	linger   *batch.Linger
+	numSent  atomic.Int64   // len(sent); lets Claim skip the lock when nothing is in flight
+	expiring sync.WaitGroup // counts the failures that wait for their leases to expire
 
-	mu           sync.Mutex        // guards the fields below
-	applyDone    sync.Cond         // signaled when an entry has been applied
-	lastTicket   uint64            // last ticket number issued
-	lastSeq      uint64            // last group sequence number issued
-	queue        []*group          // unsent groups in arrival order
-	sent         map[uint64]*group // by ticket number
-	sentBytes    [numLanes]int     // total size of the sent groups
-	numDue       int               // number of groups that expect a prompt outcome: all except blocking commands that are still waiting
-	cancels      []byte            // body of the next codeCancel
-	keyAccesses  []byte            // body of the next codeUsed
-	link         *link             // nil while there is no feed to send on
-	linkChanged  time.Time         // when link last changed
-	applied      uint64            // applied index at the last Sweep
-	appliedAt    time.Time         // when applied last changed
-	slowAt       time.Time         // when Sweep last found a slow entry being applied
-	lagCheckedAt time.Time         // when Sweep last checked for proposals that wait behind a backlog
-	backlog      backlog           // what the leader has reported about its queue
-	closed       error             // error for new proposals after Close
+	mu           sync.Mutex           // guards the fields below
+	applyDone    sync.Cond            // signaled when an entry has been applied
+	lastTicket   uint64               // last ticket number issued
+	lastSeq      uint64               // last group sequence number issued
+	queue        []*group             // unsent groups in arrival order
+	sent         map[uint64]*group    // by ticket number
+	sentBytes    [numLanes]int        // total size of the sent groups
+	numDue       int                  // number of groups that expect a prompt outcome: all except blocking commands that are still waiting
+	leases       map[*lease.Lease]int // number of sent groups under each lease
+	granted      lease.Time           // when all deadlines that were sent on any link have passed
+	cancels      []byte               // body of the next codeCancel
+	keyAccesses  []byte               // body of the next codeUsed
+	link         *link                // nil while there is no feed to send on
+	linkChanged  time.Time            // when link last changed
+	applied      uint64               // applied index at the last Sweep
+	appliedAt    time.Time            // when applied last changed
+	slowAt       time.Time            // when a slow entry or a slow link last delayed the outcomes
+	lagCheckedAt time.Time            // when Sweep last checked for proposals that wait behind a backlog
+	backlog      backlog              // what the leader has reported about its queue
+	closed       error                // error for new proposals after Close
 }
 
 // Options configures a Follower.
@@ -65,6 +69,7 @@ type Options struct {
 // Follower.mu.
 type group struct {
 	ps       []api.Proposal // proposals without an outcome yet
+	lease    *lease.Lease   // of all proposals; nil for a client of this node
 	seq      uint64
 	size     int
 	since    time.Time // when the group was queued or sent
@@ -83,7 +88,7 @@ func (g *group) large() bool { return g.size > batch.MaxUnchunked }
 // NewFollower returns an empty Follower.
 func NewFollower(o Options) *Follower {
 	f := &Follower{o: o, wake: make(chan struct{}, 1), linger: batch.NewLinger(), lastTicket: rand.Uint64(), sent: map[uint64]*group{}}
-	f.applyDone.L = &f.mu
+	f.applyDone.L, f.leases, f.granted = &f.mu, map[*lease.Lease]int{}, lease.Never
 	return f
 }
 
@@ -133,7 +138,7 @@ func (f *Follower) Wait(p api.Proposal) (cancel func()) {
 }
 
 func (f *Follower) add(g *group) {
-	g.since = time.Now()
+	g.since, g.lease = time.Now(), g.ps[0].Lease
 	f.mu.Lock()
 	if err := f.closed; err != nil {
 		f.mu.Unlock()
@@ -273,7 +278,7 @@ func (f *Follower) Claim(b *entry.Batch, term uint64) (writers []*resp.Writer) {
 func (f *Follower) Complete(b *entry.Batch, cut entry.Cut, writers []*resp.Writer, err error) {
 	dones := make([]func([]byte, error), len(writers))
 	groups := 0
-	var failed failures
+	var failed, unknown failures
 	var trace *api.Trace
 	if f.o.Trace != nil {
 		trace = f.o.Trace()
@@ -295,7 +300,11 @@ func (f *Follower) Complete(b *entry.Batch, cut entry.Cut, writers []*resp.Write
 		if t := g.ps[0].Trace; t != nil && trace != nil {
 			*t = *trace
 		}
-		dones[k] = g.ps[0].Done
+		if err == nil {
+			dones[k] = g.ps[0].Done
+		} else { // the leader may still have deferred commands of the proposal
+			unknown = append(unknown, failures{{g.ps[:1], err}}...)
+		}
 		f.forgetLocked(g.ps[:1])
 		if g.ps = g.ps[1:]; len(g.ps) == 0 {
 			f.countLocked(g, -1)
@@ -304,13 +313,12 @@ func (f *Follower) Complete(b *entry.Batch, cut entry.Cut, writers []*resp.Write
 			failed = f.resendLaterLocked(failed, g)
 		}
 	}
+	failed = append(f.giveUpLocked(unknown), failed...)
 	f.applyDone.Broadcast()
 	f.mu.Unlock()
 	f.linger.Expect(groups)
 	for k, done := range dones {
-		if done != nil && err != nil {
-			done(nil, err)
-		} else if done != nil {
+		if done != nil {
 			done(writers[k].Bytes(), nil)
 		}
 	}
@@ -349,7 +357,7 @@ func (f *Follower) Requeue() {
 
 func bySeq(a, b *group) int { return cmp.Compare(a.seq, b.seq) }
 
-// Abandon fails all sent proposals with ErrUnknownOutcome.
+// Abandon fails all sent proposals with ErrUnknownOutcome, once their leases have expired.
 func (f *Follower) Abandon() { f.AbandonWith(api.ErrUnknownOutcome) }
 
 // AbandonWith is like Abandon, with a form of ErrUnknownOutcome that names the cause.
@@ -376,18 +384,18 @@ func (f *Follower) Refuse(err error) {
 	f.failIf(func(g *group) bool { return !g.sent }, err)
 }
 
-// Close fails all pending proposals and refuses later ones with reason.
+// Close fails all pending proposals and refuses later ones with reason. It waits until the leases of the sent ones have
+// expired.
 func (f *Follower) Close(reason error) {
 	f.mu.Lock()
 	f.closed = reason
 	f.mu.Unlock()
 	f.Abandon()
 	f.Refuse(reason)
+	f.expiring.Wait()
 }
 
-// failIf fails the matching groups with err. If any of them was sent, it also closes the link, so
-// that the leader does not serve a blocking command whose client is gone. It reports
-// whether any group has failed.
+// failIf fails the matching groups with err, the sent ones by giveUpLocked. It reports whether there were any.
 func (f *Follower) failIf(match func(*group) bool, err error) bool {
 	var failed failures
 	f.mu.Lock()
@@ -396,10 +404,8 @@ func (f *Follower) failIf(match func(*group) bool, err error) bool {
 			failed = f.failLocked(failed, g, 0, err)
 		}
 	}
-	if len(failed) > 0 && f.link != nil {
-		f.link.closed = true
-		f.link.close()
-	}
+	anySent := len(failed) > 0
+	failed = f.giveUpLocked(failed)
 	f.queue = slices.DeleteFunc(f.queue, func(g *group) bool {
 		if match(g) {
 			failed = f.failLocked(failed, g, 0, err)
@@ -408,7 +414,7 @@ func (f *Follower) failIf(match func(*group) bool, err error) bool {
 	})
 	f.mu.Unlock()
 	failed.notify()
-	return len(failed) > 0
+	return anySent || len(failed) > 0
 }
 
 func (f *Follower) explain(err error) error {

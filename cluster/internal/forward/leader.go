@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/lease"
 	"github.com/raftkv/raftkv/fsm/wire"
 )
 
@@ -53,6 +54,10 @@ type session struct {
 	queued  atomic.Int64   // those of them that are not blocking commands
 	wg      sync.WaitGroup // counts pending proposals, plus one for Serve
 
+	// Only Serve uses these.
+	own     *lease.Lease            // of the follower's own clients
+	relayed map[uint64]*lease.Lease // by the follower's ID for them
+
 	waitersMu sync.Mutex
 	waiters   map[uint64]*waiter          // guarded by waitersMu; by ticket number
 	byUser    map[uint64]map[*waiter]bool // guarded by waitersMu; by user tag
@@ -79,6 +84,7 @@ func (l *Leader) Serve(ctx context.Context, feed Feed) {
 		return
 	}
 	sess := &session{Leader: l, feed: feed, term: term, waiters: map[uint64]*waiter{}, byUser: map[uint64]map[*waiter]bool{}}
+	sess.own, sess.relayed = lease.New(), map[uint64]*lease.Lease{}
 	sess.wg.Add(1)
 	defer sess.wg.Done()
 	l.replace(sess)
@@ -86,7 +92,7 @@ func (l *Leader) Serve(ctx context.Context, feed Feed) {
 	defer cancel()
 	context.AfterFunc(ctx, feed.Close)
 	fence, err := l.log.Fence(ctx, term)
-	if err != nil || feed.Send(codeFence, uvarints(fence, acceptsTags)) != nil {
+	if err != nil || feed.Send(codeFence, uvarints(fence, acceptsTags, uint64(lease.Now()))) != nil {
 		return
 	}
 	for err == nil {
@@ -95,6 +101,8 @@ func (l *Leader) Serve(ctx context.Context, feed Feed) {
 		}
 	}
 	feed.Close()
+	sess.own.Seal()
+	sess.sealExcept(nil)
 	sess.cancelAll()
 	sess.partial = nil // the session is retained until the follower reconnects
 }
@@ -179,19 +187,10 @@ func (sess *session) send(code uint8, ns ...uint64) {
 func (sess *session) handle(code uint8, body []byte) error {
 	r := wire.NewCursor(body)
 	switch code {
-	case codeGroups, codeWait:
-		return sess.handleGroups(code, nil, body)
-	case codeTagged:
-		inner, tags := r.Uvarint(), r.Bytes()
-		return sess.handleGroups(uint8(inner), tags, r.Rest())
-	case codeChunk:
-		ps, err := readChunk(body, &sess.partial)
-		if err != nil {
-			return err
-		}
-		if sess.send(codeMore, 0); ps != nil {
-			sess.submit([][]api.Proposal{ps})
-		}
+	case codeLeased:
+		return sess.handleLeased(body)
+	case codeRenew:
+		return sess.handleRenew(body)
 	case codeCancel:
 		for r.Len() > 0 {
 			sess.cancelWait(r.Uvarint())
@@ -203,7 +202,7 @@ func (sess *session) handle(code uint8, body []byte) error {
 			}
 		}
 	default:
-		return errMalformed
+		return sess.handleProposals(code, nil, body)
 	}
 	if r.Err() != nil {
 		return errMalformed
@@ -211,9 +210,38 @@ func (sess *session) handle(code uint8, body []byte) error {
 	return nil
 }
 
+// handleProposals processes a message with proposals. leases is nil unless the message came in codeLeased.
+func (sess *session) handleProposals(code uint8, leases []*lease.Lease, body []byte) error {
+	switch code {
+	case codeGroups, codeWait:
+		return sess.handleGroups(code, leases, nil, body)
+	case codeTagged:
+		r := wire.NewCursor(body)
+		inner, tags := r.Uvarint(), r.Bytes()
+		return sess.handleGroups(uint8(inner), leases, tags, r.Rest())
+	case codeChunk:
+		ps, err := readChunk(body, &sess.partial)
+		if err != nil {
+			return err
+		}
+		if sess.send(codeMore, 0); ps == nil {
+			return nil
+		}
+		groups := [][]api.Proposal{ps}
+		if err = setLeases(groups, leases); err == nil {
+			sess.submit(groups)
+		}
+		return err
+	}
+	return errMalformed
+}
+
 // handleGroups processes codeGroups or codeWait. tags is empty unless the message came in codeTagged.
-func (sess *session) handleGroups(code uint8, tags, body []byte) error {
+func (sess *session) handleGroups(code uint8, leases []*lease.Lease, tags, body []byte) error {
 	groups, err := readGroups(bytes.Clone(body))
+	if err == nil {
+		err = setLeases(groups, leases)
+	}
 	if err != nil {
 		return err
 	}

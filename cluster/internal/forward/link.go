@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/internal/batch"
+	"github.com/raftkv/raftkv/cluster/lease"
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/wire"
 )
@@ -22,6 +23,7 @@ type link struct {
 	close context.CancelFunc
 	tags  bool // the leader accepts codeTagged
 
+	grantor      *lease.Grantor  // guarded by mu; nil if the leader does not accept leases
 	closed       bool            // guarded by mu; a proposal that was sent now would get no outcome
 	large        *group          // guarded by mu; the group being sent in chunks
 	splitter     *chunk.Splitter // guarded by mu; splits the large group into chunks
@@ -61,15 +63,33 @@ func (f *Follower) Follow(ctx context.Context, feed Feed, term uint64) error {
 	}
 	f.setLink(l)
 	defer f.setLink(nil)
+	l.run(ctx)
+	return nil
+}
+
+// run sends proposals and renewals until that fails or ctx is done.
+func (l *link) run(ctx context.Context) {
+	interval := lease.RenewInterval
+	renewal := time.NewTimer(interval)
+	defer renewal.Stop()
 	for l.send() == nil {
+		if needed := l.renewInterval(); needed < interval {
+			interval = needed
+			renewal.Reset(interval)
+		}
 		select {
-		case <-f.wake:
-			f.linger.Await(ctx, time.Millisecond)
+		case <-l.wake:
+			l.linger.Await(ctx, time.Millisecond)
+		case <-renewal.C:
+			if l.renew() != nil {
+				return
+			}
+			interval = l.renewInterval()
+			renewal.Reset(interval)
 		case <-ctx.Done():
-			return nil
+			return
 		}
 	}
-	return nil
 }
 
 func (f *Follower) setLink(l *link) {
@@ -91,7 +111,9 @@ func (l *link) handshake() (fence uint64, err error) {
 	if fence = r.Uvarint(); r.Err() != nil || code != codeFence {
 		return 0, errMalformed
 	}
-	l.tags = r.Uvarint() == acceptsTags
+	if l.tags = r.Uvarint() == acceptsTags; r.Len() > 0 {
+		l.grantor = lease.NewGrantor(lease.Time(r.Uvarint()), lease.Now())
+	}
 	return fence, nil
 }
 
@@ -136,11 +158,24 @@ func (l *link) next() (code uint8) {
 	if code = codeGroups; groups[0].blocking {
 		code = codeWait // sent alone, because the leader retains the message while the command blocks
 	}
-	if l.body = l.body[:0]; l.tags {
-		l.body, code = appendTags(l.body, code, groups), codeTagged
+	outer := code
+	if l.tags {
+		outer = codeTagged
+	}
+	if outer = l.beginLocked(outer, groups); l.tags {
+		l.body = appendTags(l.body, code, groups)
 	}
 	l.body = appendGroups(l.body, groups, uint16(l.o.Version()))
-	return code
+	return outer
+}
+
+// beginLocked prepares l.body for a message with the given code and groups, and returns the code to send it with.
+func (l *link) beginLocked(code uint8, groups []*group) uint8 {
+	if l.body = l.body[:0]; l.grantor == nil {
+		return code
+	}
+	l.body = l.appendLeasesLocked(l.body, code, groups)
+	return codeLeased
 }
 
 // takeLocked dequeues the groups for one codeGroups or codeWait, and marks them as sent.
@@ -201,14 +236,15 @@ func (l *link) nextChunkLocked(now time.Time) (code uint8) {
 	}
 	part := l.splitter.Next(chunkSize)
 	l.splitter.Advance()
-	l.body = append(appendHead(l.body[:0], g.ps), uvarints(uint64(part.Size), uint64(part.Offset))...)
+	code = l.beginLocked(codeChunk, []*group{g})
+	l.body = append(appendHead(l.body, g.ps), uvarints(uint64(part.Size), uint64(part.Offset))...)
 	l.body, l.awaitingMore = append(l.body, part.Data...), true
 	if part.Last() {
 		l.queue = slices.DeleteFunc(l.queue, func(other *group) bool { return other == g })
 		l.large, l.splitter = nil, nil
 		l.markSentLocked(g, now)
 	}
-	return codeChunk
+	return code
 }
 
 // receive handles the leader's messages until the feed closes.
@@ -242,6 +278,14 @@ func (l *link) receive(ctx context.Context) {
 			l.awaitingMore = false
 			l.mu.Unlock()
 			l.signal()
+		case code == codeStamp && l.grantor != nil:
+			l.mu.Lock()
+			l.grantor.Observe(lease.Time(n), lease.Now())
+			l.mu.Unlock()
+		case code == codeLate:
+			l.mu.Lock()
+			l.slowAt = time.Now()
+			l.mu.Unlock()
 		default:
 			return
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/batch"
+	"github.com/raftkv/raftkv/cluster/lease"
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -172,6 +173,7 @@ func (w *world) appendLocked(qs []*queued) (replies []string) {
 // proposeLocked builds an entry from some waiters, which may go unserved, and the head of the
 // queue. Unless known is set, the entry may be lost.
 func (n *node) proposeLocked(ts *callbacks, known bool) {
+	n.refuseLapsedLocked(ts)
 	var qs []*queued
 	n.waiters = slices.DeleteFunc(n.waiters, func(q *queued) bool {
 		if n.rand.IntN(2) == 0 {
@@ -195,6 +197,28 @@ func (n *node) proposeLocked(ts *callbacks, known bool) {
 			ts.add(qs[i], reply, nil)
 		}
 	}
+}
+
+// refuseLapsedLocked stands for the leader's check of the leases. A real leader would first wait for a renewal.
+func (n *node) refuseLapsedLocked(ts *callbacks) {
+	now := lease.Now()
+	refuse := func(q *queued) bool {
+		lapsed := q.Lease.State(now) != lease.Valid
+		if lapsed {
+			ts.add(q, "", api.ErrExpired)
+		}
+		return lapsed
+	}
+	n.waiters = slices.DeleteFunc(n.waiters, refuse)
+	refused := map[*int]bool{}
+	n.queue = slices.DeleteFunc(n.queue, func(q *queued) bool {
+		if refused[q.group] {
+			ts.add(q, "", api.ErrExpired)
+		} else {
+			refused[q.group] = refuse(q)
+		}
+		return refused[q.group]
+	})
 }
 
 // refuseLocked refuses proposals and the queued remainder of their groups.
@@ -243,6 +267,11 @@ func (w *world) step() (more bool) {
 		case n < 18:
 			to := uint64(len(w.log))
 			*ts = append(*ts, w.follower.Abandon, func() { w.reach(to) }) // a snapshot
+		case n < 22: // both nodes stall, and the follower may give up meanwhile
+			before, after := time.Duration(w.rand.IntN(3000))*time.Millisecond, time.Duration(w.rand.IntN(3000))*time.Millisecond
+			if *ts = append(*ts, func() { time.Sleep(before) }); n < 20 {
+				*ts = append(*ts, w.follower.Abandon, func() { time.Sleep(after) })
+			}
 		case n < 90 && len(w.leader.queue)+len(w.leader.waiters) > 0:
 			w.leader.proposeLocked(ts, true)
 		case w.applied < uint64(len(w.log)):

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -15,12 +16,13 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// TestEachProposalOnce runs clients while feeds break, terms change, leaders refuse or lose
-// proposals, and snapshots are installed. The seed picks the events and the scheduler their timing.
+// TestEachProposalOnce runs clients while feeds break, terms change, leaders stall, refuse or lose
+// proposals, and snapshots are installed. The seed picks the events and the scheduler their timing. No
+// proposal may be logged after its outcome, even if that is unknown.
 func TestEachProposalOnce(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(20) {
-		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { play(t, seed, seen) }) {
+		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { play(t, seed, seen) }) }) {
 			return
 		}
 	}
@@ -106,6 +108,7 @@ type submission struct {
 	err         error
 	waits       bool
 	outcomes    int
+	endedAt     int // len(world.effects) at the outcome
 }
 
 var filling = make([]byte, batch.MaxUnchunked+chunkSize)
@@ -132,7 +135,7 @@ func (c *client) run() {
 		for range ps {
 			select {
 			case <-done:
-			case <-time.After(30 * time.Second):
+			case <-time.After(time.Hour):
 				c.t.Errorf("the group of %s has no outcome", c.asked[first].name)
 				return
 			}
@@ -157,7 +160,9 @@ func (c *client) propose(waits bool, done chan<- struct{}) api.Proposal {
 	}
 	commands := []entry.Command{{Args: [][]byte{[]byte("SET"), []byte(a.name), filling[:size]}}, {Read: true}}
 	return api.Proposal{Proposal: entry.Proposal{Commands: commands}, Proto: 2, Done: func(reply []byte, err error) {
-		a.reply, a.err = string(reply), err
+		c.mu.Lock()
+		a.reply, a.err, a.endedAt = string(reply), err, len(c.effects)
+		c.mu.Unlock()
 		a.outcomes++
 		done <- struct{}{}
 	}}
@@ -175,7 +180,7 @@ func (c *client) check(seen map[string]int) {
 		right := len(at) == 0
 		switch {
 		case errors.Is(a.err, api.ErrUnknownOutcome):
-			what, right = "unknown", len(at) <= 1
+			what, right = "unknown", len(at) == 0 || len(at) == 1 && at[0] < a.endedAt
 		case a.err == nil && a.waits && a.reply == "":
 			what = "canceled"
 		case a.err == nil:

@@ -54,8 +54,10 @@ func (f *Follower) setSentLocked(g *group, sent bool) {
 	}
 	if g.sent = sent; sent {
 		f.sentBytes[g.lane()] += g.size
+		f.countLeaseLocked(g, 1)
 		return
 	}
+	f.countLeaseLocked(g, -1)
 	if f.sentBytes[g.lane()] -= g.size; len(f.queue) > 0 {
 		f.signal()
 	}
