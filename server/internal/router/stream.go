@@ -32,6 +32,8 @@ type stream struct {
 	// spoiled means that the session has refused something. It would keep refusing, so that no command overtakes a
 	// refused one, and is replaced after the exchange.
 	spoiled bool
+	// expired means that conn has ended, and that its writes can no longer be logged.
+	expired bool
 
 	// The exchange in progress.
 	pending  []*request
@@ -99,6 +101,10 @@ func (s *stream) receive(to *inbox) {
 		s.ended, s.spoiled = nil, true // it may have been a refusal
 		r.finish(r.call.dropped())
 	case s.ended != nil:
+		if r.call.writes && s.ended != errGoodbye && !s.expired {
+			s.conn.AwaitExpiry() // proves nothing after an interruption, but that client is being disconnected
+			s.expired = true
+		}
 		s.spoiled = true
 		r.lost(s.ended)
 	case reply[0] == RefusalPrefix:

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/yamux"
+
+	"github.com/raftkv/raftkv/cluster/lease"
 )
 
 // A Listener yields the connections of all tunnels that end at this node. It implements net.Listener.
@@ -41,26 +43,53 @@ func (ln *Listener) serve(nc net.Conn, local bool) {
 		ln.sessions[session] = struct{}{}
 	}
 	ln.mu.Unlock()
-	for open {
-		stream, err := session.AcceptStream()
-		if open = err == nil; open {
-			go ln.offer(&Conn{Stream: stream, local: local, release: func() {}})
-		}
+	if open {
+		ln.acceptAll(session, local)
 	}
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
 	delete(ln.sessions, session)
 }
 
-func (ln *Listener) offer(c *Conn) {
+// acceptAll accepts a tunnel's connections until it ends. The first stream shows whether the tunnel has a lease.
+func (ln *Listener) acceptAll(session *yamux.Session, local bool) {
+	var shared *lease.Lease
+	for first := true; ; first = false {
+		stream, err := session.AcceptStream()
+		if err != nil {
+			return
+		}
+		switch c := (&Conn{Stream: stream, lease: shared.Child(), local: local, release: func() {}}); {
+		case !first:
+			go func() {
+				if c.readHeader() {
+					ln.offer(c)
+				}
+			}()
+		case !c.readHeader():
+			return
+		case c.Origin == leaseOrigin:
+			shared = acceptLease(stream)
+		default:
+			go ln.offer(c)
+		}
+	}
+}
+
+// readHeader sets the Origin of an accepted connection. If that fails, it closes c and reports false.
+func (c *Conn) readHeader() bool {
 	const headerTimeout = time.Minute
 	var err error
 	_ = c.SetReadDeadline(time.Now().Add(headerTimeout))
 	if c.Origin, err = readOrigin(c); err != nil {
 		c.Close()
-		return
+		return false
 	}
 	_ = c.SetReadDeadline(time.Time{})
+	return true
+}
+
+func (ln *Listener) offer(c *Conn) {
 	select {
 	case ln.conns <- c:
 	case <-ln.done:

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/yamux"
+
+	"github.com/raftkv/raftkv/cluster/lease"
 )
 
 const (
@@ -36,12 +38,21 @@ type Origin struct {
 type Link struct {
 	session *yamux.Session
 	clients atomic.Int64
+	granted atomic.Int64 // the lease.Time by which all deadlines sent so far have passed
 }
 
 // NewLink starts a tunnel on nc, whose other end must be passed to Listener.Serve. It takes ownership of nc.
 func NewLink(nc net.Conn) *Link {
 	session, _ := yamux.Client(newWire(nc), config()) // fails only for an invalid configuration
-	return &Link{session: session}
+	l := &Link{session: session}
+	l.granted.Store(int64(lease.Never))
+	if c, err := l.Open(leaseOrigin); err != nil {
+		l.Close()
+	} else {
+		c.release()
+		go l.grant(c.Stream)
+	}
+	return l
 }
 
 func config() *yamux.Config {
@@ -59,7 +70,7 @@ func (l *Link) Open(o Origin) (*Conn, error) {
 		return nil, err
 	}
 	l.clients.Add(1)
-	c := &Conn{Stream: stream, Origin: o, release: sync.OnceFunc(func() { l.clients.Add(-1) })}
+	c := &Conn{Stream: stream, Origin: o, link: l, release: sync.OnceFunc(func() { l.clients.Add(-1) })}
 	addr := o.Addr[:min(len(o.Addr), maxAddr)]
 	header := append(binary.BigEndian.AppendUint64(nil, uint64(o.ID)), byte(len(addr)))
 	if _, err := c.Write(append(header, addr...)); err != nil {
@@ -98,6 +109,8 @@ func (l *Link) Close() { _ = l.session.Close() }
 type Conn struct {
 	*yamux.Stream
 	Origin  Origin
+	link    *Link        // nil if the connection was accepted
+	lease   *lease.Lease // nil unless it was
 	local   bool
 	release func() // removes it from Link.Clients
 	closed  atomic.Bool
@@ -166,6 +179,7 @@ func (c *Conn) Close() error {
 		return nil
 	}
 	c.release()
+	c.lease.Seal() // before the peer can notice; see AwaitExpiry
 	_ = c.SetDeadline(time.Unix(1, 0))
 	return c.Stream.Close()
 }
