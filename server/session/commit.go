@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/lease"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/internal/pipeline"
 	"github.com/raftkv/raftkv/server/internal/shard/home"
@@ -76,7 +77,7 @@ func (sh *Shared) commitChange(ctx context.Context, stamps []system.Stamp, args 
 	if len(stamps) > 0 {
 		author = &stamps[len(stamps)-1]
 	}
-	return pipeline.SubmitSystem(sh.Replicator, author.Attribute(api.Command{Args: args}))
+	return pipeline.SubmitLeased(sh.Replicator, lease.FromContext(ctx), author.Attribute(api.Command{Args: args}))
 }
 
 // awaitCommitTurn acquires sh.committing. It waits for as long as the log advances.

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/lease"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -25,6 +26,7 @@ func (sh *Shared) RunForwarded(ctx context.Context, c api.Caller, args [][]byte)
 	s := newSession(sh, Port{Mode: Cluster}, nil)
 	defer s.cancel()
 	s.Trust()
+	s.batch.Lease = lease.FromContext(ctx)
 	addr, name, args := pipeline.DecodeOrigin(args)
 	s.batch.ForwardedUsers, args = pipeline.DecodeUsers(args)
 	if author := api.AuthorOf(ctx); author != nil { // a change for the home group

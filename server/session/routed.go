@@ -30,7 +30,7 @@ func (sh *Shared) ConnectRouted(c *tunnel.Conn, replies io.Writer, onEnd func())
 	s := newSession(sh, Port{Mode: Standalone, Routed: true}, c)
 	s.out.SendRepliesTo(replies)
 	s.member.Join(&sh.routedCensus, s)
-	s.batch.Recorder = &sh.routedRecorder
+	s.batch.Recorder, s.batch.Lease = &sh.routedRecorder, c.Lease()
 	s.routed = &routed.Peer{Node: &sh.routedNode, Session: s, Info: &s.Client, Identity: &s.Identity, Route: &s.Route, Batch: &s.batch, Out: s.out}
 	s.out.SetLimits(func() *settings.OutputLimits {
 		if s.routed.RelaysMessages() {

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/lease"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/route"
@@ -115,7 +116,7 @@ func (b *Batch) forward(it *item) {
 	}
 	var reply []byte
 	b.waitBetweenReplies(func() {
-		reply, err = b.cfg.Log.Forward(b.Session.Context(), api.Caller{DB: it.db, Proto: it.proto}, args)
+		reply, err = b.cfg.Log.Forward(lease.NewContext(b.Session.Context(), b.Lease), api.Caller{DB: it.db, Proto: it.proto}, args)
 		if err == nil {
 			b.awaitForwarded(it)
 		}

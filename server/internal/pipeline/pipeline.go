@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/lease"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/conn"
@@ -154,4 +155,6 @@ type Client struct {
 	Recorder *cmdstats.Recorder
 	// Evict disconnects the client because others need its memory. It is nil without a connection.
 	Evict func()
+	// Lease covers the writes of a client that waits at another node. Otherwise it is nil.
+	Lease *lease.Lease
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/lease"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -115,7 +116,7 @@ func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from i
 		}
 	}
 	for i := range ps {
-		ps[i].Forward, ps[i].Users, ps[i].UserTag = b.forwarded, b.revision, tag
+		ps[i].Forward, ps[i].Users, ps[i].UserTag, ps[i].Lease = b.forwarded, b.revision, tag, b.Lease
 	}
 	b.Tracker.numberCommands(b.items, from)
 	return ps
@@ -324,7 +325,12 @@ func (rs *results) reset() {
 // SubmitSystem commits a change to the users or settings and returns its RESP2 reply. It must run
 // on the leader.
 func SubmitSystem(log Log, changes ...api.Command) ([]byte, error) {
-	ps := []api.Proposal{{Proto: 2}}
+	return SubmitLeased(log, nil, changes...)
+}
+
+// SubmitLeased is like SubmitSystem for a change that another node may have sent.
+func SubmitLeased(log Log, l *lease.Lease, changes ...api.Command) ([]byte, error) {
+	ps := []api.Proposal{{Proto: 2, Lease: l}}
 	ps[0].System, ps[0].Commands = true, changes
 	rs := results{ready: make(chan struct{}, 1)}
 	rs.expect(ps, 0)
