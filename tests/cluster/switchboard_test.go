@@ -19,6 +19,7 @@ import (
 type switchboard struct {
 	listeners map[string]net.Listener // by node id
 	all       sync.WaitGroup
+	trap      atomic.Pointer[trap] // may be nil
 
 	mu      sync.Mutex
 	wires   []*wire                    // guarded by mu
@@ -80,7 +81,26 @@ func (b *switchboard) connect(dialler net.Conn, to *proc.Node) {
 		return
 	}
 	b.all.Go(l.relayResponses)
-	_, _ = io.Copy(l.target, io.MultiReader(bytes.NewReader(greeting[:n]), dialler))
+	_, _ = io.Copy(requestRelay{b, l}, io.MultiReader(bytes.NewReader(greeting[:n]), dialler))
+}
+
+// A trap holds the first request that contains its marker, and those behind it.
+type trap struct {
+	marker []byte
+	gate   chan struct{}
+}
+
+type requestRelay struct {
+	board *switchboard
+	wire  *wire
+}
+
+func (r requestRelay) Write(b []byte) (int, error) {
+	if t := r.board.trap.Load(); t != nil && bytes.Contains(b, t.marker) && r.board.trap.CompareAndSwap(t, nil) {
+		r.wire.quiet.Store(true)
+		<-t.gate
+	}
+	return r.wire.target.Write(b)
 }
 
 func (b *switchboard) add(l *wire) bool {
@@ -137,6 +157,13 @@ func (b *switchboard) holdResponses(which func(from, to string) bool) (release f
 	gate := make(chan struct{})
 	b.each(which, func(l *wire) { l.gate.Store(&gate) })
 	return sync.OnceFunc(func() { close(gate) })
+}
+
+// holdRequest holds the next request that contains marker until release is called. Its receiver never sees the wire close.
+func (b *switchboard) holdRequest(marker string) (release func()) {
+	t := &trap{[]byte(marker), make(chan struct{})}
+	b.trap.Store(t)
+	return sync.OnceFunc(func() { close(t.gate) })
 }
 
 // partition permanently isolates the nodes in inside. The other nodes see closed and refused
