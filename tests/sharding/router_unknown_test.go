@@ -110,6 +110,39 @@ func TestRoutedUnknownIsNotForwardedAgain(t *testing.T) {
 	}
 }
 
+// Each hop works without a lease if either end runs the previous release.
+func TestWritesPassBetweenReleases(t *testing.T) {
+	t.Parallel()
+	startMixed := func(flags ...string) *proc.Cluster {
+		c := startWith(t, proc.BuildPrevious(t), 2, append(flags, "--follower-mode", "forward", "--leader-wait", "30s")...)
+		restartWith(c.Nodes[1], proc.Build(t))
+		return c
+	}
+	home := startMixed()
+	s := proc.ShardedOf(t, home)
+	writeEverywhere := func() {
+		for leader := range 2 {
+			for _, g := range s.Groups {
+				awaitReply(t, g.Nodes[leader], "OK", "RAFT.TRANSFER", g.Nodes[leader].ID)
+			}
+			for _, g := range s.Groups {
+				for _, n := range g.Nodes {
+					awaitReply(t, n, "OK", "CONFIG", "SET", "maxmemory", fmt.Sprint(900+leader, "mb"))
+					awaitReply(t, n, "OK", "SET", "{home}k", "v")
+					awaitReply(t, n, "OK", "SET", "{g2}k", "v")
+				}
+			}
+		}
+	}
+	writeEverywhere()
+	s.Groups["g2"] = startMixed("--group", "g2")
+	s.Admin("RAFT.GROUP", "ADD", "g2", s.Groups["g2"].Nodes[0].Raft)
+	for name := range s.Groups {
+		s.Move(resp.Slot(name), resp.Slot(name), name)
+	}
+	writeEverywhere()
+}
+
 func setPendingByRESP(_ *relayed, c plain) (unknown bool) {
 	c.send("SET {g2}k pending")
 	return strings.HasPrefix(c.next(), "UNKNOWN")
