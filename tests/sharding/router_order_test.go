@@ -56,7 +56,7 @@ func TestRouterOrdersWhatCrossesSlots(t *testing.T) {
 			subscriber.do("SUBSCRIBE news", "[subscribe news 1]")
 			for i := range 30 {
 				tags := pairs[i%len(pairs)]
-				// The script delays the write, and is too slow to share its log entry.
+				// The first script delays the write.
 				c.send(fmt.Sprintf("EVAL for--[[]]i=1,2e5--[[]]do--[[]]end 1 %[1]sa; SET %[1]sa %[2]d; ", tags[0], i) + strings.ReplaceAll(form[0], "@k", tags[1]+"b"))
 				subscriber.expect("[message news m]")
 				reader.do("GET "+tags[0]+"a", fmt.Sprint(i))
