@@ -15,8 +15,8 @@ type Spanner interface {
 	// Prepare is called before a command is queued or added to the batch, unless the command has only its slot's keys
 	// and no prefix or script. It returns the command to run instead, which is usually the same.
 	Prepare(s *Session, decl *spec.Command, args [][]byte) (*spec.Command, [][]byte, error)
-	// Run runs a command whose placement is route.AtHome, route.Gather or route.EachGroup.
-	Run(s *Session, p route.Placement, decl *spec.Command, args [][]byte, w *resp.Writer) error
+	// Handler returns what runs a command whose placement is route.AtHome, route.Gather or route.EachGroup.
+	Handler(p route.Placement, decl *spec.Command) Handler
 }
 
 // place is apart from route so that the compiler inlines the check for other commands.
@@ -68,9 +68,7 @@ func (s *Session) placeAmongGroups(c *call) error {
 	case placement == route.Refuse:
 		return refusal
 	case placement == route.AtHome, placement == route.Gather, placement == route.EachGroup:
-		run = func(s *Session, args [][]byte, w *resp.Writer) error {
-			return s.shared.Spanner.Run(s, placement, decl, args, w)
-		}
+		run = s.shared.Spanner.Handler(placement, decl)
 	default:
 		return nil
 	}

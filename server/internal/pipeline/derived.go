@@ -67,7 +67,7 @@ func (t *Transaction) EachLocal(a *users.Account, fn func(*Queued, *users.Accoun
 func (b *Batch) ReadHeld(slot int, read func() (shard.Table, error)) (shard.Table, error) {
 	now, err := b.awaitLevel(true)
 	if err == nil && slot >= 0 {
-		_, err = b.Gate.AwaitOnce(b.Session.Context(), route.OnSlot(slot), nil)
+		_, err = b.Gate.AwaitOnce(b.Session.Context(), route.OnSlot(slot))
 	}
 	if due, ok := b.cfg.Machine.NextDue(); err == nil && ok && due <= now && b.Route.Level().Kind != api.Unbounded {
 		err = b.cfg.Barriers.Tick(b.Session.Context(), now)

@@ -83,11 +83,11 @@ func (b *Batch) readTransaction(it *item, p *api.Content, now int64) {
 // set, another group has the versions.
 func (b *Batch) SyncKeys(decl *spec.Command, keys [][]byte) (routed bool, err error) {
 	if b.Route.ChecksSlots() {
-		var c route.Command
+		c := route.Command{Decl: decl}
 		for i := 0; i < len(keys) && c.CrossSlot == nil; i++ {
 			c.CrossSlot = c.AddKey(keys[i])
 		}
-		if placement, err := b.Gate.AwaitOnce(b.Session.Context(), c, decl); !placement.InGroup() {
+		if placement, err := b.Gate.AwaitOnce(b.Session.Context(), c); !placement.InGroup() {
 			return err == nil, err
 		}
 	}

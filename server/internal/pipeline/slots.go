@@ -89,11 +89,11 @@ func (b *Batch) placeItems() {
 		if it.isReply() || it.outcome != nil {
 			continue
 		}
-		c, decl := it.command(), it.decl
-		if decl == nil && c.CrossSlot != nil {
-			decl = b.cfg.Recorder.Catalog.Find([][]byte{[]byte("EXEC")})
+		c := it.command()
+		if c.Decl = it.decl; it.txn != nil && c.CrossSlot != nil {
+			c.Decl = b.cfg.Recorder.Catalog.Find([][]byte{[]byte("EXEC")})
 		}
-		if p, err := b.Gate.Await(ctx, &c, decl, &view, &deadline); !p.InGroup() {
+		if p, err := b.Gate.Await(ctx, &c, &view, &deadline); !p.InGroup() {
 			it.settle(p, err)
 			b.routes, split = b.routes || p.IsRouted(), split || p == route.Split
 		}
@@ -133,7 +133,7 @@ func (b *Batch) reread(it *item) {
 	c.CrossSlot, c.Logged = nil, false // the first placement has dealt with these
 	var p route.Placement
 	var err error
-	b.waitBetweenReplies(func() { p, err = b.Gate.Await(b.Session.Context(), &c, it.decl, &view, &b.rereadDeadline) })
+	b.waitBetweenReplies(func() { p, err = b.Gate.Await(b.Session.Context(), &c, &view, &b.rereadDeadline) })
 	if it.rereads++; p.InGroup() && it.rereads > maxAttempts {
 		p, err = route.Refuse, resp.ErrSlotNotServed
 	}

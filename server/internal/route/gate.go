@@ -63,11 +63,11 @@ func (g *Gate) AnyRefusal() error {
 }
 
 // Await returns a command's placement under v, which must come from Route.SlotView. While a move holds up the command,
-// it waits and updates v. It sets a zero deadline when it first needs one. decl names the command in statistics.
-func (g *Gate) Await(ctx context.Context, c *Command, decl *spec.Command, v *View, deadline *time.Time) (Placement, error) {
+// it waits and updates v. It sets a zero deadline when it first needs one.
+func (g *Gate) Await(ctx context.Context, c *Command, v *View, deadline *time.Time) (Placement, error) {
 	p, err := Place(c, v)
 	if c.CrossSlot != nil && p != Split {
-		if refusal := g.route.CrossSlot(decl, c.CrossSlot); refusal != nil || err == c.CrossSlot {
+		if refusal := g.route.CrossSlot(c.Decl, c.CrossSlot); refusal != nil || err == c.CrossSlot {
 			return Refuse, cmp.Or(refusal, err)
 		}
 	}
@@ -91,9 +91,9 @@ func (g *Gate) Await(ctx context.Context, c *Command, decl *spec.Command, v *Vie
 }
 
 // AwaitOnce is like Await, for a command that shares its view and its deadline with no other.
-func (g *Gate) AwaitOnce(ctx context.Context, c Command, decl *spec.Command) (Placement, error) {
+func (g *Gate) AwaitOnce(ctx context.Context, c Command) (Placement, error) {
 	v := g.route.SlotView()
-	return g.Await(ctx, &c, decl, &v, new(time.Time))
+	return g.Await(ctx, &c, &v, new(time.Time))
 }
 
 // Check is like Redis Cluster's check of a command that is queued in a transaction. It does not wait, and splits nothing.

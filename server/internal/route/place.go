@@ -97,7 +97,8 @@ func (p Placement) IsRouted() bool { return p == RouteToGroup || p == Split }
 // A Command is what Place needs to know of a command, a transaction or a batch.
 type Command struct {
 	spec.Scope
-	CrossSlot error // why it does not fit into one slot, or nil. Scope then has the first key's slot.
+	CrossSlot error         // why it does not fit into one slot, or nil. Scope then has the first key's slot.
+	Decl      *spec.Command // names it in the statistics of CrossSlot
 	Reach     spec.Reach
 	Wrapped   bool // it has a prefix such as RAFT.ONCE, which only one group can record
 	InMulti   bool
@@ -108,7 +109,7 @@ type Command struct {
 
 // NewCommand describes a call whose arity is valid.
 func NewCommand(decl *spec.Command, args [][]byte) Command {
-	c := Command{Reach: decl.Reach, Wrapped: decl.Prefix != nil, Logged: decl.Kind == spec.Write, Modifies: decl.Kind == spec.Write}
+	c := Command{Decl: decl, Reach: decl.Reach, Wrapped: decl.Prefix != nil, Logged: decl.Kind == spec.Write, Modifies: decl.Kind == spec.Write}
 	c.CrossSlot = c.Add(decl, args)
 	return c
 }

@@ -22,18 +22,24 @@ import (
 // This file runs the commands that concern all slots. Each group answers with the slots that it held at that moment,
 // and a result counts only if those cover every slot exactly once.
 
-// Keyspace runs a command that concerns all keys in every group, and writes the combined reply.
-func (c *Client) Keyspace(ctx context.Context, caller Caller, reach spec.Reach, args [][]byte, w *resp.Writer) error {
+// A KeyspaceCommand is a call of a command that concerns all keys.
+type KeyspaceCommand struct {
+	Reach spec.Reach
+	Args  [][]byte
+}
+
+// Keyspace runs a command in every group, and writes the combined reply.
+func (c *Client) Keyspace(ctx context.Context, caller Caller, cmd KeyspaceCommand, w *resp.Writer) error {
 	caller.Proto = 2 // the replies are parsed, and written again
-	switch reach {
+	switch cmd.Reach {
 	case spec.ScansKeys:
-		return c.scan(ctx, caller, args, w)
+		return c.scan(ctx, caller, cmd.Args, w)
 	case spec.FlushesKeys:
-		return c.flush(ctx, caller, args, w)
+		return c.flush(ctx, caller, cmd.Args, w)
 	case spec.SamplesKeys:
-		return c.randomKey(ctx, caller, args, w)
+		return c.randomKey(ctx, caller, cmd.Args, w)
 	}
-	parts, err := c.cover(ctx, caller, op(OpHeld, append([][]byte{number(-1)}, args...)...))
+	parts, err := c.cover(ctx, caller, op(OpHeld, append([][]byte{number(-1)}, cmd.Args...)...))
 	if err != nil {
 		return err
 	}
@@ -41,7 +47,7 @@ func (c *Client) Keyspace(ctx context.Context, caller Caller, reach spec.Reach, 
 	for _, p := range parts {
 		total += int(p.reply.Int) + len(p.reply.Elems)
 	}
-	if reach == spec.CountsKeys {
+	if cmd.Reach == spec.CountsKeys {
 		w.Int(int64(total))
 		return nil
 	}

@@ -31,15 +31,18 @@ type Runner struct {
 	Aborted context.Context
 }
 
-// Run implements session.Spanner.
-func (r *Runner) Run(s *session.Session, p route.Placement, decl *spec.Command, args [][]byte, w *resp.Writer) error {
+// Handler implements session.Spanner.
+func (r *Runner) Handler(p route.Placement, decl *spec.Command) session.Handler {
+	var run func(*session.Session, *spec.Command, [][]byte, *resp.Writer) error
 	switch p {
 	case route.AtHome:
-		return r.atHome(s, decl, args, w)
+		run = r.atHome
 	case route.Gather:
-		return r.gather(s, decl, args, w)
+		run = r.gather
+	case route.EachGroup:
+		run = r.inEachGroup
 	}
-	return r.inEachGroup(s, decl, args, w)
+	return func(s *session.Session, args [][]byte, w *resp.Writer) error { return run(s, decl, args, w) }
 }
 
 func (r *Runner) atHome(s *session.Session, decl *spec.Command, args [][]byte, w *resp.Writer) error {
@@ -73,7 +76,7 @@ func (r *Runner) gather(s *session.Session, decl *spec.Command, args [][]byte, w
 
 func (r *Runner) inEachGroup(s *session.Session, decl *spec.Command, args [][]byte, w *resp.Writer) error {
 	err := s.Batch().UseRouter(nil, func(ctx context.Context, c *router.Client, caller router.Caller) error {
-		return c.Keyspace(ctx, caller, decl.Reach, args, w)
+		return c.Keyspace(ctx, caller, router.KeyspaceCommand{Reach: decl.Reach, Args: args}, w)
 	})
 	if !decl.IsFlush() {
 		return err
