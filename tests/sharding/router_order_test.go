@@ -89,6 +89,13 @@ func TestRouterOrdersWhatCrossesSlots(t *testing.T) {
 			})
 		})
 	}
+	t.Run("CLIENT CACHING in a transaction covers its script", func(t *testing.T) {
+		c := dialPlain(t, home)
+		c.do("HELLO 3; CLIENT TRACKING ON OPTIN; MULTI; CLIENT CACHING YES; EVAL "+readsDeclared+" 1 {g2}k; EXEC",
+			"[server…; OK; OK; QUEUED; QUEUED; [OK 7]")
+		dialPlain(t, home).do("SET {g2}k 2", "OK")
+		c.do("PING", "[invalidate…")
+	})
 	t.Run("a script that reads too many keys flushes the cache", func(t *testing.T) {
 		dialPlain(t, home).do("HELLO 3; CLIENT TRACKING ON; EVAL for--[[]]i=1,5000--[[]]do--[[]]redis.call('GET','{g2}'..i)end 1 {g2}k",
 			"[server…; OK; nil; [invalidate nil]")

@@ -82,13 +82,12 @@ func (t *Tracker) beginReads(items []item, positions *[]spec.KeyPos) {
 	for i := range items {
 		switch it := &items[i]; {
 		case it.txn != nil:
-			tracked := it.tracked
 			for j := range it.txn.Queue {
 				q := &it.txn.Queue[j]
-				if q.Local == nil && tracked {
+				if q.Local == nil && it.tracked {
 					t.addKeys(i+1, q.Decl, q.Args, positions)
 				}
-				tracked = tracked || q.Local != nil && q.Decl.Name == "CACHING" // tracking extra keys is harmless
+				it.tracked = it.tracked || q.Local != nil && q.Decl.Name == "CACHING" // tracking extra keys is harmless
 			}
 		case it.decl != nil && it.tracked:
 			t.addKeys(i+1, it.decl, it.args, positions)
