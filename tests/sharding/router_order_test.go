@@ -65,6 +65,34 @@ func TestRouterOrdersWhatCrossesSlots(t *testing.T) {
 		})
 	}
 
+	t.Run("the calls of a script that only other groups have share log entries", func(t *testing.T) {
+		const text, pairs = "return(redis.call('INCR',KEYS[1]))", 200
+		c, call := dialPlain(t, home), fmt.Sprintf("EVALSHA %x 1 ", sha1.Sum([]byte(text)))
+		c.do("EVAL "+text+" 1 {g2}n; EVAL "+text+" 1 {g3}n", "1; 1")
+		before := lastLogIndex(t, r.Groups["g2"].Nodes[0])
+		c.send(strings.Repeat(call+"{g2}n; "+call+"{g3}n; ", pairs) + "PING")
+		for i := range pairs {
+			c.expect(fmt.Sprintf("%[1]d; %[1]d", i+2))
+		}
+		if got := lastLogIndex(t, r.Groups["g2"].Nodes[0]) - before; got > pairs/2 {
+			t.Errorf("got %d log entries for %d calls, want at most half as many", got, pairs)
+		}
+	})
+	for text, args := range map[string]string{publish + "--g3": "", "redis.call('SET',KEYS[1],2)return(redis.call(unpack(ARGV)))": " publish news m"} {
+		t.Run("the message of a script that only other groups have follows earlier writes"+args, func(t *testing.T) {
+			c, subscriber, reader := dialPlain(t, home), dialPlain(t, home), dialPlain(t, home)
+			subscriber.do("SUBSCRIBE news", "[subscribe news 1]")
+			c.do("EVAL "+text+" 1 {g3}b"+args, "…")
+			subscriber.expect("[message news m]")
+			for i := range 10 {
+				c.send(fmt.Sprintf("EVAL for--[[]]i=1,2e5--[[]]do--[[]]end 1 {g2}a; SET {g2}a %d; EVALSHA %x 1 {g3}b%s", i, sha1.Sum([]byte(text)), args))
+				subscriber.expect("[message news m]")
+				reader.do("GET {g2}a", fmt.Sprint(i))
+				c.expect("nil; OK; …")
+			}
+		})
+	}
+
 	const readsDeclared, readsOther = "redis.call('GET',KEYS[1])return(7)", "redis.call('GET','{g2}other')return(7)"
 	for _, form := range [][2]string{
 		{"EVAL SCRIPT 1 {g2}k", "7"},
@@ -100,6 +128,14 @@ func TestRouterOrdersWhatCrossesSlots(t *testing.T) {
 		dialPlain(t, home).do("HELLO 3; CLIENT TRACKING ON; EVAL for--[[]]i=1,5000--[[]]do--[[]]redis.call('GET','{g2}'..i)end 1 {g2}k",
 			"[server…; OK; nil; [invalidate nil]")
 	})
+}
+
+func lastLogIndex(t *testing.T, n *proc.Node) (index int) {
+	t.Helper()
+	_, rest, _ := strings.Cut(fmt.Sprint(n.MustDo("INFO", "raft")), "raft_last_log_index:")
+	_, err := fmt.Sscan(rest, &index)
+	proc.Must(t, err)
+	return index
 }
 
 // untilPong sends the commands, if there are any, and returns their replies with the messages that have arrived by then.

@@ -29,8 +29,11 @@ func (b *Batch) separate(it *item) {
 	if it.decl != nil && it.decl.Reach == spec.ManySlots && b.Route.SplitsCrossSlot() {
 		charge = router.SplitCharge(it.decl, it.args)
 	}
-	if spans || b.order.spansGroup || b.order.splitCharge+charge > maxBatchSplits || b.writes && b.mayOvertake(it) {
+	if spans || b.order.spansGroup || b.order.splitCharge+charge > maxBatchSplits {
 		b.Flush()
+	} else if b.writes && b.mayOvertake(it) {
+		b.Flush()
+		b.inspectScripts(it)
 	}
 	b.order.spansGroup, b.order.splitCharge = spans, b.order.splitCharge+charge
 }
@@ -57,10 +60,10 @@ func (b *Batch) mayOvertake(it *item) bool {
 
 func (b *Batch) mayPublish(it *item) bool {
 	if it.txn == nil {
-		return it.decl.Runs != spec.NoScriptRef && b.Route.RoutesKeys() && b.cfg.Machine.MayPublish(it.decl, it.args)
+		return it.decl.Runs != spec.NoScriptRef && b.Route.RoutesKeys() && b.scriptMayPublish(it.decl, it.args)
 	}
 	return b.Route.RoutesKeys() && slices.ContainsFunc(it.txn.Queue, func(q Queued) bool {
-		return q.Inline != nil || q.Decl.Runs != spec.NoScriptRef && b.cfg.Machine.MayPublish(q.Decl, q.Args)
+		return q.Inline != nil || q.Decl.Runs != spec.NoScriptRef && b.scriptMayPublish(q.Decl, q.Args)
 	})
 }
 

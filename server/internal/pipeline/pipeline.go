@@ -124,9 +124,10 @@ type Config struct {
 	// memory meanwhile, so its size should be the number of CPUs.
 	ScriptReads chan struct{}
 
-	scriptCosts  scriptCosts
-	auditScripts atomic.Bool // scripts need an origin; see UseSettings
-	workspaces   workspacePools
+	scriptCosts    scriptCosts
+	foreignScripts foreignScripts
+	auditScripts   atomic.Bool // scripts need an origin; see UseSettings
+	workspaces     workspacePools
 }
 
 // Session is the session that a Batch belongs to.
