@@ -1,8 +1,10 @@
 package server
 
 import (
+	"context"
 	"io"
 	"net"
+	"time"
 
 	"github.com/raftkv/raftkv/server/internal/listener"
 	"github.com/raftkv/raftkv/server/internal/router"
@@ -54,4 +56,12 @@ func (s *Server) admitRouted(nc net.Conn, replies io.Writer) listener.Client {
 		c.Close()
 	}()
 	return nil
+}
+
+// drainTunnels lets the routers leave this node. Until they have, admitRouted tells them that their commands have not run.
+func (s *Server) drainTunnels(ctx context.Context) {
+	const timeout = time.Second // for a router that has stalled
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	s.shared.TunnelListener.Drain(ctx)
 }

@@ -261,6 +261,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	select {
 	case <-done:
 		s.abort()
+		s.drainTunnels(ctx)
 		return nil
 	case <-ctx.Done():
 	}

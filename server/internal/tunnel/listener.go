@@ -15,13 +15,13 @@ type Listener struct {
 	conns chan *Conn
 	done  chan struct{} // closed by Close
 
-	mu       sync.Mutex
-	sessions map[*yamux.Session]struct{} // guarded by mu; nil after Close
+	mu      sync.Mutex
+	tunnels map[*accepted]struct{} // guarded by mu; nil after Close
 }
 
 // NewListener returns a Listener without tunnels.
 func NewListener() *Listener {
-	return &Listener{conns: make(chan *Conn), done: make(chan struct{}), sessions: make(map[*yamux.Session]struct{})}
+	return &Listener{conns: make(chan *Conn), done: make(chan struct{}), tunnels: make(map[*accepted]struct{})}
 }
 
 // Serve accepts the connections of the tunnel on nc until it ends. It takes ownership of nc.
@@ -37,38 +37,46 @@ func (ln *Listener) Loopback() *Link {
 func (ln *Listener) serve(nc net.Conn, local bool) {
 	session, _ := yamux.Server(newWire(nc), config()) // fails only for an invalid configuration
 	defer session.Close()
+	t := &accepted{session: session}
 	ln.mu.Lock()
-	open := ln.sessions != nil
+	open := ln.tunnels != nil
 	if open {
-		ln.sessions[session] = struct{}{}
+		ln.tunnels[t] = struct{}{}
 	}
 	ln.mu.Unlock()
 	if open {
-		ln.acceptAll(session, local)
+		ln.acceptAll(t, local)
 	}
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
-	delete(ln.sessions, session)
+	delete(ln.tunnels, t)
 }
 
 // acceptAll accepts a tunnel's connections until it ends. The first stream shows whether the tunnel has a lease.
-func (ln *Listener) acceptAll(session *yamux.Session, local bool) {
+func (ln *Listener) acceptAll(t *accepted, local bool) {
 	var shared *lease.Lease
 	for first := true; ; first = false {
-		stream, err := session.AcceptStream()
+		stream, err := t.session.AcceptStream()
 		if err != nil {
 			return
 		}
-		switch c := (&Conn{Stream: stream, lease: shared.Child(), local: local, release: func() {}}); {
+		t.open.Add(1)
+		switch c := (&Conn{Stream: stream, lease: shared.Child(), local: local, release: sync.OnceFunc(func() { t.open.Add(-1) })}); {
 		case !first:
 			go func() {
-				if c.readHeader() {
+				switch {
+				case !c.readHeader():
+				case c.Origin == lastOrigin:
+					t.finish(c)
+				default:
 					ln.offer(c)
 				}
 			}()
 		case !c.readHeader():
 			return
 		case c.Origin == leaseOrigin:
+			c.release()
+			t.drains.Store(!local)
 			shared = acceptLease(stream)
 		default:
 			go ln.offer(c)
@@ -113,16 +121,16 @@ func (ln *Listener) Addr() net.Addr { return addr("tunnel") }
 // Close ends all tunnels, after it has tried to send what was written to them.
 func (ln *Listener) Close() error {
 	ln.mu.Lock()
-	sessions := ln.sessions
-	ln.sessions = nil
+	tunnels := ln.tunnels
+	ln.tunnels = nil
 	ln.mu.Unlock()
-	if sessions == nil {
+	if tunnels == nil {
 		return nil
 	}
 	close(ln.done)
 	var wg sync.WaitGroup
-	for session := range sessions {
-		wg.Go(func() { _ = session.Close() })
+	for t := range tunnels {
+		wg.Go(func() { _ = t.session.Close() })
 	}
 	wg.Wait()
 	return nil

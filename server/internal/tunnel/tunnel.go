@@ -39,6 +39,9 @@ type Link struct {
 	session *yamux.Session
 	clients atomic.Int64
 	granted atomic.Int64 // the lease.Time by which all deadlines sent so far have passed
+
+	mu       sync.RWMutex // held for reading during Open
+	draining bool         // guarded by mu
 }
 
 // NewLink starts a tunnel on nc, whose other end must be passed to Listener.Serve. It takes ownership of nc.
@@ -51,6 +54,7 @@ func NewLink(nc net.Conn) *Link {
 	} else {
 		c.release()
 		go l.grant(c.Stream)
+		go l.awaitNotice()
 	}
 	return l
 }
@@ -65,6 +69,15 @@ func config() *yamux.Config {
 
 // Open starts a connection for a client. It does not wait for the peer to accept it.
 func (l *Link) Open(o Origin) (*Conn, error) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	if l.draining {
+		return nil, errDraining
+	}
+	return l.open(o)
+}
+
+func (l *Link) open(o Origin) (*Conn, error) {
 	stream, err := l.session.OpenStream()
 	if err != nil {
 		return nil, err
@@ -112,7 +125,7 @@ type Conn struct {
 	link    *Link        // nil if the connection was accepted
 	lease   *lease.Lease // nil unless it was
 	local   bool
-	release func() // removes it from Link.Clients
+	release func() // removes it from its tunnel's count
 	closed  atomic.Bool
 
 	mu        sync.Mutex
@@ -178,8 +191,8 @@ func (c *Conn) Close() error {
 	if c.closed.Swap(true) {
 		return nil
 	}
-	c.release()
-	c.lease.Seal() // before the peer can notice; see AwaitExpiry
+	defer c.release() // last, so that a drained tunnel outlasts its connections
+	c.lease.Seal()    // before the peer can notice; see AwaitExpiry
 	_ = c.SetDeadline(time.Unix(1, 0))
 	return c.Stream.Close()
 }
