@@ -511,6 +511,10 @@ func (g loggedGroups) Call(_ context.Context, _, topic string, _ []byte) ([]byte
 	return nil, &api.RefusedError{Reason: "refused"}
 }
 
+func (g loggedGroups) CallWrite(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
+	return g.Call(ctx, group, topic, request)
+}
+
 // pipeTunnels connects every tunnel to the server that has called Handle.
 type pipeTunnels struct {
 	serve func(net.Conn)
