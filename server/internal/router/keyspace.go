@@ -124,7 +124,8 @@ var errSlotsMoving error = &api.SlotDownError{Reason: "Slots are moving between 
 // cover returns the replies of groups that together held every slot exactly once.
 func (c *Client) cover(ctx context.Context, caller Caller, args [][]byte) ([]part, error) {
 	policy := gather.RetryPolicy{Timeout: c.router.Wait, HoldMoves: c.router.HoldMoves, Err: errSlotsMoving}
-	groups := owners // an empty group need not be up
+	deadline := time.Now().Add(c.router.Wait) // unlike the policy's timeout, it includes the first attempt
+	groups := owners                          // an empty group need not be up
 	return gather.Repeat(ctx, policy, func() (parts []part, failure error) {
 		var slots []shard.Range
 		for _, a := range c.gather(ctx, caller, groups(c.router.state()), args) {
@@ -133,7 +134,9 @@ func (c *Client) cover(ctx context.Context, caller Caller, args [][]byte) ([]par
 				parts, slots = append(parts, p), append(slots, p.held.Ranges()...)
 			}
 		}
-		groups = allGroups
+		if groups = allGroups; time.Now().After(deadline) {
+			failure = cmp.Or(failure, errSlotsMoving)
+		}
 		return parts, gather.Check(slots, failure)
 	})
 }
