@@ -1,10 +1,12 @@
 package document
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"math"
 	"slices"
+	"strconv"
 	"unicode/utf8"
 
 	"github.com/raftkv/raftkv/fsm/wire"
@@ -27,9 +29,9 @@ const (
 // ParseCBOR decodes a document as Redis 8.8 saves it: CBOR with definite lengths, in which an array of numbers may be a
 // little-endian typed array (RFC 8746). It does not retain data.
 //
-// An element of an array of 16-bit or 32-bit floats becomes the number that Redis prints for it, such as 0.1. pay is
-// called first with the steps that this takes, and reports whether to go on. If pay is nil, the elements keep their
-// binary values, such as 0.10000000149011612.
+// An array of 32-bit floats that looks rounded gets the numbers that Redis prints for it, such as 0.1 instead of
+// 0.10000000149011612. pay is called first with the steps that this takes, and reports whether to go on. If pay is nil,
+// all elements keep their binary values.
 func ParseCBOR(data []byte, pay func(steps int) bool) (Parsed, error) {
 	d := cborDecoder{newBuilder(len(data), nil), wire.NewCursor(data), pay}
 	if d.value(); d.in.End() != nil {
@@ -161,13 +163,13 @@ func (d *cborDecoder) typedArray(tag uint64) {
 		size *= 2
 	}
 	d.in.Require(major == cborBytes && slices.Contains(typedArrayTags, tag) && len(raw)%size == 0)
-	precision := d.precisionOf(tag, len(raw)/size)
+	precision := d.precisionOf(tag, raw)
 	d.container(tagArray, uint64(len(raw)/size), func() {
 		var word [8]byte
 		raw = raw[copy(word[:size], raw):]
 		switch bits, unused := binary.LittleEndian.Uint64(word[:]), 64-8*size; {
 		case tag == typedBFloat16:
-			d.element(floatFromBits(bits<<16, 4), precision)
+			d.float(floatFromBits(bits<<16, 4))
 		case tag&typedFloat != 0:
 			d.element(floatFromBits(bits, size), precision)
 		case tag&typedSigned != 0:
@@ -179,20 +181,32 @@ func (d *cborDecoder) typedArray(tag uint64) {
 }
 
 // precisionOf returns the precision to which the elements of a typed array are shortened, and pays for that.
-func (d *cborDecoder) precisionOf(tag uint64, count int) Precision {
-	const typedFloat16, typedFloat32 = 84, 85
-	p := Float64
-	switch {
-	case d.pay == nil:
-	case tag == typedFloat16:
-		p = Float16
-	case tag == typedBFloat16:
-		p = BFloat16
-	case tag == typedFloat32:
-		p = Float32
+//
+// Redis narrows an array if FPHA asks for it, but also whenever that changes no element, and saves both alike. Shortening
+// the second kind would lose digits that the application wrote. An array is therefore shortened only if it has 32 bits,
+// where the loss is smallest, and if an element has more digits than a float64 preserves of any decimal number.
+func (d *cborDecoder) precisionOf(tag uint64, raw []byte) Precision {
+	const typedFloat32, size = 85, 4
+	if d.pay == nil || tag != typedFloat32 || len(raw)%size != 0 {
+		return Float64
 	}
-	d.in.Require(p == Float64 || d.pay(count*roundingSteps))
-	return p
+	if !d.pay(len(raw) / size * roundingSteps) {
+		d.in.Require(false)
+		return Float64
+	}
+	for element := range slices.Chunk(raw, size) {
+		if hasManyDigits(floatFromBits(uint64(binary.LittleEndian.Uint32(element)), size)) {
+			return Float32
+		}
+	}
+	return Float64
+}
+
+// hasManyDigits reports whether the shortest text of f has more than 15 significant digits.
+func hasManyDigits(f float64) bool {
+	const maxDigits = 15
+	var text [32]byte
+	return bytes.IndexByte(strconv.AppendFloat(text[:0], math.Abs(f), 'e', -1, 64), 'e') > maxDigits+len(".")
 }
 
 func (d *cborDecoder) element(f float64, p Precision) {

@@ -138,31 +138,22 @@ type Precision struct {
 	name         string
 	fractionBits int
 	maxExponent  int
-	tiesToEven   bool // see WithTiesToEven
 }
 
 // The precisions.
 var (
-	Float16  = Precision{name: "F16", fractionBits: 10, maxExponent: 15}
-	BFloat16 = Precision{name: "BF16", fractionBits: 7, maxExponent: 127}
-	Float32  = Precision{name: "F32", fractionBits: 23, maxExponent: 127}
-	Float64  = Precision{name: "F64", fractionBits: 52, maxExponent: 1023}
+	Float16  = Precision{"F16", 10, 15}
+	BFloat16 = Precision{"BF16", 7, 127}
+	Float32  = Precision{"F32", 23, 127}
+	Float64  = Precision{"F64", 52, 1023}
 )
-
-// WithTiesToEven returns p as old log entries need it. Where two short texts are equally near to a 16-bit number, it
-// chooses the even one, whereas Redis chooses the one further from zero.
-func (p Precision) WithTiesToEven() Precision {
-	p.tiesToEven = p == Float16 || p == BFloat16
-	return p
-}
 
 // round returns the number of the format that is nearest to f, or an infinity.
 func (p Precision) round(f float64) float64 {
 	return libm.RoundToFormat(f, p.fractionBits, p.maxExponent)
 }
 
-// shorten returns the number with the fewest digits that rounds to f, which is a finite number of the format. Redis
-// prints that number for an element of an array of the format.
+// shorten returns the number with the fewest digits that rounds to f, which is a number of the format.
 func (p Precision) shorten(f float64) float64 {
 	const maxHalfDigits = 5
 	switch {
@@ -170,19 +161,10 @@ func (p Precision) shorten(f float64) float64 {
 		f, _ = strconv.ParseFloat(strconv.FormatFloat(f, 'e', -1, 32), 64)
 	case p != Float64 && f != math.Trunc(f):
 		for decimals := range maxHalfDigits {
-			if short := p.roundToDecimals(f, decimals); p.round(short) == f {
+			if short, _ := strconv.ParseFloat(strconv.FormatFloat(f, 'e', decimals, 64), 64); p.round(short) == f {
 				return short
 			}
 		}
 	}
-	return f
-}
-
-// roundToDecimals rounds f, which has at most 16 bits, to that many decimals in scientific notation.
-func (p Precision) roundToDecimals(f float64, decimals int) float64 {
-	if !p.tiesToEven {
-		f = math.Nextafter(f, 2*f) // far too little to matter, except in a tie
-	}
-	f, _ = strconv.ParseFloat(strconv.FormatFloat(f, 'e', decimals, 64), 64)
 	return f
 }

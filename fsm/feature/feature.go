@@ -183,7 +183,7 @@ const ColdValuesOff = 15
 // SingleValues is the version from which a logged command that uses its values one at a time reserves only the largest.
 const SingleValues = 15
 
-// ShortFloats is the version from which a JSON array of 16-bit or 32-bit floats gets the numbers that Redis prints for it.
+// ShortFloats is the version from which RESTORE shortens the elements of a JSON array of rounded 32-bit floats.
 const ShortFloats = 15
 
 // RestoredReplies is the version from which an import can add the sessions and idempotency keys of a backup.

@@ -6,7 +6,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/document"
 	"github.com/raftkv/raftkv/fsm/document/jsonpath"
-	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -101,9 +100,6 @@ func (c *write) parseSetOptions(a *assignment) error {
 				return errPrecision
 			}
 			a.precision, c.unportable = precisions[i], true
-			if c.view.ClusterVersion < feature.ShortFloats {
-				a.precision = a.precision.WithTiesToEven()
-			}
 		}
 	}
 	return nil

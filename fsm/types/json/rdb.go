@@ -64,7 +64,7 @@ func estimate(v *keyspace.View, o *rdb.Object) datatype.Estimate {
 	e := datatype.Estimate{Steps: len(data) / 16, Max: maxSizeOf(data), Typical: 2 * len(data)}
 	if o.Module.Version == cborOnly { // the parser of text charges for itself
 		e.Steps = len(data)
-		if v.ClusterVersion >= feature.ShortFloats { // a shortened element of two bytes may take nine
+		if v.ClusterVersion >= feature.ShortFloats { // a shortened element takes nine bytes
 			e.Max += 2 * int64(len(data))
 		}
 	}
