@@ -36,13 +36,16 @@ func runBackup(args []string, env environment) error {
 	if _, err := rdbfile.ParseTarget(cfg.For); err != nil {
 		return config.Usagef("--for: %v", err)
 	}
-	address, err := nodeAddress(cfg.Remote, env)
-	if err != nil {
-		return err
-	}
 	keys, err := cfg.LoadKeys()
 	if err != nil {
 		return err
+	}
+	fetch, err := openBackupSource(cfg, keys, env)
+	if err != nil {
+		return err
+	}
+	if cfg.Plaintext {
+		keys = nil
 	}
 	ctx, stop := signalContext()
 	defer stop()
@@ -56,7 +59,7 @@ func runBackup(args []string, env environment) error {
 	}
 	defer out.Abort()
 	sink := backupSink{out, destination, progress.New(env.stderr), new(backupIndexes)}
-	sum, size, err := fetchBackup(ctx, address, cfg, sink)
+	sum, size, err := fetch(ctx, sink)
 	if err == nil {
 		err = out.Commit()
 	}
@@ -71,6 +74,20 @@ func runBackup(args []string, env environment) error {
 		sink.indexes.report(env.stderr, cfg)
 	}
 	return err
+}
+
+// backupFetcher copies a backup to a sink, and returns the size of the file.
+type backupFetcher func(context.Context, backupSink) (sum backup.Summary, size int64, err error)
+
+// openBackupSource returns the fetcher for a running cluster, or for the data directory of a stopped node.
+func openBackupSource(cfg *config.Backup, keys *keyring.Keyring, env environment) (backupFetcher, error) {
+	if cfg.DataDir != "" {
+		return openStoppedNode(cfg, keys, env)
+	}
+	address, err := nodeAddress(cfg.Remote, env)
+	return func(ctx context.Context, to backupSink) (backup.Summary, int64, error) {
+		return fetchBackup(ctx, address, cfg, to)
+	}, err
 }
 
 // createBackup opens the backup's destination. Regular files and S3 objects are replaced atomically

@@ -25,6 +25,9 @@ func runRecover(args []string, env environment) error {
 	if err != nil || done {
 		return err
 	}
+	if cfg.DeleteOldFiles {
+		return deleteOldFiles(cfg, os.Stdin, env.stdout)
+	}
 	plan, err := recoveryPlan(cfg, env)
 	if err != nil {
 		return err
@@ -68,7 +71,7 @@ func runRecover(args []string, env environment) error {
 		next = "Start it on other ports, without --join, --group, --home and --backup-to. Then read its keys, or save them with raftkv backup."
 	}
 	fmt.Fprintf(env.stdout, "\n%s is now the only voter of the new cluster %s. %s\n"+
-		"The old files are kept in %s/before-recover-%s. Delete them once you have verified the new cluster.\n", r.Report.NodeID, id, next, cfg.DataDir, r.Report.ClusterID)
+		"The old files are kept in %s/before-recover-%s. Once you have verified the new cluster, delete them with raftkv recover --delete-old-files.\n", r.Report.NodeID, id, next, cfg.DataDir, r.Report.ClusterID)
 	printGroupHint(env, r)
 	return nil
 }

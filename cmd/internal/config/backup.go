@@ -135,6 +135,7 @@ func (b *Backups) checkBackups(ctx *kong.Context) error {
 type Backup struct {
 	File string `arg:"" type:"plain" help:"The file to write, s3://BUCKET/NAME, or - for standard output."`
 	Remote
+	DataDir         string `group:"node" placeholder:"DIR" type:"plain" help:"Read the data directory of a stopped node instead, without changing it or contacting any node. In a sharded cluster, the file has only that node's group."`
 	For             string `group:"backups" placeholder:"TARGET" help:"Server that must be able to load the file, such as redis-7.0, redis-8, valkey-8 or valkey-9, with +json, +bloom, +search or +timeseries if it has loaded these modules, or +no-indexes for a Redis 8 without the search module (default: the oldest Redis that can hold the data)."`
 	DropFieldExpiry bool   `group:"backups" help:"Drop hash field TTLs instead of failing if the target does not support them. Those fields then never expire."`
 	Encryption
@@ -152,14 +153,16 @@ func ParseBackup(args []string, out io.Writer) (b *Backup, done bool, err error)
 	done, err = parseSubcommand(b, subcommand{name: "raftkv backup", description: backupDescription, out: out}, args)
 	switch {
 	case err != nil || done:
-	case b.Plaintext && b.EncryptionKeyFile != "":
+	case b.DataDir != "" && b.Node != "":
+		err = Usagef("specify either --node or --data-dir")
+	case b.Plaintext && b.EncryptionKeyFile != "" && b.DataDir == "": // a data directory needs its key in any case
 		err = Usagef("--plaintext cannot be combined with --encryption-key-file")
 	case b.DropFieldExpiry && b.For == "":
 		err = Usagef("--drop-field-expiry needs --for: without a target, the file includes field TTLs")
 	default:
 		err = b.checkFile(b.File, b.ConfigFile)
 	}
-	if err == nil && !done && !b.Plaintext {
+	if err == nil && !done && (!b.Plaintext || b.DataDir != "") {
 		err = cmp.Or(b.inheritKeyFileOf(b.ConfigFile), b.checkNotKeyFile(b.File))
 	}
 	return b, done, err

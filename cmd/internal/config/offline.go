@@ -18,14 +18,15 @@ type Check struct {
 
 // Recover is the configuration of raftkv recover.
 type Recover struct {
-	DataDir      string   `group:"node" required:"" placeholder:"DIR" type:"plain" help:"Data directory of the stopped node that will continue alone."`
-	Ask          []string `group:"addresses" placeholder:"ADDR" help:"Additional Raft addresses to probe for running members, besides those recorded in the data directory."`
-	Foreign      []string `group:"addresses" placeholder:"ADDR" help:"Former member addresses that are now used by another service. Responses from them are ignored unless they come from a node."`
-	Compare      []string `group:"node" placeholder:"DIR" help:"Data directories of the other survivors. Recovery is refused if any of them is more up to date."`
-	Skip         []string `group:"node" placeholder:"INDEX" help:"Skip this log entry and keep all others. 57.2 skips only the second command of entry 57, and 57.2-9 a range of its commands."`
-	Until        *uint64  `group:"node" placeholder:"INDEX" help:"Keep the log up to and including this entry. All later writes are lost."`
-	RetryEntry   uint64   `group:"node" placeholder:"INDEX" help:"Retry a log entry that has crashed the node."`
-	DropLostKeys string   `group:"node" placeholder:"FILE" type:"plain" help:"If files with cold values are damaged or missing, continue without the keys that depend on them, and list those keys in this file, or with - on standard output."`
+	DataDir        string   `group:"node" required:"" placeholder:"DIR" type:"plain" help:"Data directory of the stopped node that will continue alone."`
+	Ask            []string `group:"addresses" placeholder:"ADDR" help:"Additional Raft addresses to probe for running members, besides those recorded in the data directory."`
+	Foreign        []string `group:"addresses" placeholder:"ADDR" help:"Former member addresses that are now used by another service. Responses from them are ignored unless they come from a node."`
+	Compare        []string `group:"node" placeholder:"DIR" help:"Data directories of the other survivors. Recovery is refused if any of them is more up to date."`
+	Skip           []string `group:"node" placeholder:"INDEX" help:"Skip this log entry and keep all others. 57.2 skips only the second command of entry 57, and 57.2-9 a range of its commands."`
+	Until          *uint64  `group:"node" placeholder:"INDEX" help:"Keep the log up to and including this entry. All later writes are lost."`
+	RetryEntry     uint64   `group:"node" placeholder:"INDEX" help:"Retry a log entry that has crashed the node."`
+	DropLostKeys   string   `group:"node" placeholder:"FILE" type:"plain" help:"If files with cold values are damaged or missing, continue without the keys that depend on them, and list those keys in this file, or with - on standard output."`
+	DeleteOldFiles bool     `group:"node" help:"Recover nothing, but delete the before-recover directories that a recovery, promotion or failback has left. The node may be running."`
 	Encryption
 	TLSPaths
 	ConfigFile string   `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"The node's config file. The data directory, key file and certificates are read from it, or from the node's environment variables."`
@@ -115,6 +116,9 @@ func ParseRecover(args, environ []string, out io.Writer) (r *Recover, done bool,
 	}
 	if err == nil && r.Until != nil && *r.Until == 0 {
 		err = Usagef("--until must be at least 1")
+	}
+	if err == nil && r.DeleteOldFiles && (len(r.Skip) > 0 || len(r.Compare) > 0 || r.Until != nil || r.DropLostKeys != "") {
+		err = Usagef("--delete-old-files recovers nothing and cannot be combined with --skip, --until, --compare or --drop-lost-keys")
 	}
 	return r, done, err
 }
