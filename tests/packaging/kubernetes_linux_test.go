@@ -27,6 +27,12 @@ func TestKubernetes(t *testing.T) {
 	for name, procedure := range map[string]func(*operator){
 		"lost-majority":        recoverLostMajority,
 		"poison-entry":         dropPoisonEntry,
+		"retry-entry":          retryPoisonEntry,
+		"lost-cold-values":     dropLostKeys,
+		"two-histories":        keepMajorityHistory,
+		"rehearse":             rehearse,
+		"recover-group":        recoverGroup,
+		"restore-groups":       restoreGroups,
 		"restore-running":      restoreIntoRunningCluster,
 		"restore-new":          restoreIntoNewCluster,
 		"replace-volume":       replaceVolume,
@@ -48,18 +54,23 @@ func (o *operator) installPlain(values string) {
 	o.write("kv-0")
 }
 
-// installSecure installs the chart as on OpenShift, with TLS, encryption, and backups on a shared volume.
-func (o *operator) installSecure() {
+// addBackupVolume creates a shared volume, and returns the values that make the nodes archive to it.
+func (o *operator) addBackupVolume() string {
 	o.t.Helper()
 	proc.Must(o.t, o.api.call("POST", o.path("persistentvolumeclaims"), fields{
 		"metadata": fields{"name": "backups"},
 		"spec":     fields{"accessModes": []string{"ReadWriteMany"}, "resources": fields{"requests": fields{"storage": "1Gi"}}},
 	}, nil))
+	return "settings.backup-to=/mnt/backups,extraVolumes[0].name=backups,extraVolumes[0].persistentVolumeClaim.claimName=backups," +
+		"extraVolumeMounts[0].name=backups,extraVolumeMounts[0].mountPath=/mnt/backups"
+}
+
+// installSecure installs the chart as on OpenShift, with TLS, encryption, and backups on a shared volume.
+func (o *operator) installSecure() {
+	o.t.Helper()
 	createPassword, _, _ := strings.Cut(o.example("Install with Helm", 1), "\n")
 	o.shell(createPassword+"; raftkv keygen keys; kubectl create secret generic keys --from-file=keys", "")
-	o.install(o.example("Install with TLS", 1), "userID=assigned,encryption.secretName=keys,settings.backup-to=/mnt/backups,"+
-		"extraVolumes[0].name=backups,extraVolumes[0].persistentVolumeClaim.claimName=backups,"+
-		"extraVolumeMounts[0].name=backups,extraVolumeMounts[0].mountPath=/mnt/backups")
+	o.install(o.example("Install with TLS", 1), "userID=assigned,encryption.secretName=keys,"+o.addBackupVolume())
 	certs := filepath.Join(o.home, "certs")
 	o.login = append(o.login, "--tls", "--cacert", certs+"/ca.crt", "--cert", certs+"/client-app.crt", "--key", certs+"/client-app.key")
 	o.awaitReady(eastPods...)
@@ -97,16 +108,19 @@ func recoverLostMajority(o *operator) {
 	cluster := o.find(clusterRow, o.follow("Recover a lost majority", 1))
 	o.shell(o.example("Recover a lost majority", 2), cluster+"\n")
 	o.startNewCluster()
+	wantIn(o.t, o.shell(o.example("Delete the old files", 1), "delete\n"), "Deleted /var/lib/raftkv/data/before-recover-"+cluster)
+	o.shell("kubectl delete pod kv-0", "")
+	o.wantHealthy(eastPods...)
 }
 
-func dropPoisonEntry(o *operator) {
+// poison installs a cluster, and sends it a command that crashes every node. It returns the index of that entry.
+func (o *operator) poison() (index string) {
 	const exitPoison = 3
 	output(o.t, exec.Command("cp", proc.BuildFaults(o.t), filepath.Join(o.root, "usr/bin/raftkv")))
 	o.mounts = hostLibraries() // unlike a release, that binary is linked dynamically
 	o.installPlain("env[0].name=RAFTKV_FAULT,env[0].value=poison")
 	o.wantKeys(eastPods...)
 	o.send("kv-0", "SET poison:panic v")
-	var index string
 	o.until("a majority refuses to start", func() bool {
 		refused := slices.DeleteFunc(slices.Clone(eastPods), func(pod string) bool { return o.worker(pod).exitCode != exitPoison })
 		if len(refused) > 0 {
@@ -114,6 +128,17 @@ func dropPoisonEntry(o *operator) {
 		}
 		return len(refused) > 1
 	})
+	return index
+}
+
+func retryPoisonEntry(o *operator) {
+	o.replacer = append(o.replacer, "=57", "="+o.poison()+",env[0].name=RAFTKV_FAULT,env[0].value=") // like a newer image, this removes the bug
+	o.follow("Drop a poison entry", 2)
+	o.wantHealthy(eastPods...)
+}
+
+func dropPoisonEntry(o *operator) {
+	index := o.poison()
 	// A first attempt to help leaves a rolling update stalled at kv-2. The deleted pods must get its values too.
 	const changed = "RAFTKV_MAXCLIENTS=5000"
 	o.shell("helm upgrade kv raftkv-1.2.3.tgz --reuse-values --set settings.maxclients=5000", "")
@@ -253,9 +278,7 @@ func growVolumesOfGroups(o *operator) {
 		got := o.shell("kubectl get statefulset "+set+` -o 'jsonpath={..env[?(@.name=="RAFTKV_FOLLOWER_MODE")].value} {..requests.storage}'`, "")
 		wantIn(o.t, got, "forward 20Gi")
 	}
-	for _, key := range o.keys { // the groups would refuse an MGET
-		o.until(key+" has its value", func() bool { return slices.Equal(o.send("kv-0", "GET "+key), []string{key}) })
-	}
+	o.wantEachKey("kv-0")
 }
 
 // promote loses the first region, and promotes the second.
