@@ -3,7 +3,7 @@
 # for Debian 12, whose Redis 7.0.15 the tests compare with. Debian packages are installed with
 # apt-get, through sudo unless this runs as root. Everything else goes into .build.
 #
-# usage: deps.sh lint|integration|nightly|bench|release
+# usage: deps.sh lint|java|integration|nightly|bench|release
 set -eu
 cd "$(dirname "$0")/../.."
 
@@ -86,7 +86,15 @@ unpack() {
 	)
 }
 
+# The Java client libraries and the programs that use them.
+java_programs() {
+	command -v javac >/dev/null || debian default-jdk-headless
+	command -v mvn >/dev/null || debian maven
+	sh tests/tools/java.sh
+}
+
 linters() {
+	java_programs
 	conda linters --no-deps biome=2.4.8 ruff=0.16.9
 	conda typescript typescript=5.9.3 nodejs=22
 }
@@ -132,6 +140,7 @@ packaging() {
 
 case ${1-} in
 lint) linters ;;
+java) java_programs ;;
 integration) integration ;;
 nightly)
 	integration
@@ -156,5 +165,5 @@ release)
 	servers redis-server=6.2.6 redis-server=7.2.11 redis-server=7.4.7 redis-server=8.8.0 valkey-server=9.1.0
 	debian buildah jq lintian openssl
 	;;
-*) fail "FOR must be lint, integration, nightly, bench or release, not '${1-}'" ;;
+*) fail "FOR must be lint, java, integration, nightly, bench or release, not '${1-}'" ;;
 esac

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Checks the format of all Go files, vets every module with every build tag, checks that each
-# go.mod is tidy, lints the JavaScript and Python, and type-checks the console.
+# go.mod is tidy, lints the JavaScript, Python and Java, and type-checks the console.
 set -eu
 cd "$(dirname "$0")/../.."
 go=${GO:-go}
@@ -28,6 +28,14 @@ linters=.build/linters/bin
 [ -x "$linters/biome" ] || { echo "run make deps FOR=lint" && exit 1; }
 git ls-files -z '*.js' | xargs -0 "$linters/biome" lint --config-path tests/tools/biome.json --error-on-warnings
 git ls-files -z '*.py' | xargs -0 "$linters/ruff" check --quiet --no-cache --isolated --select E9,F,B
+
+echo javac and google-java-format
+command -v mvn >/dev/null || { echo "run make deps FOR=lint" && exit 1; }
+sh tests/tools/java.sh
+format="java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -jar .build/java/format.jar"
+# shellcheck disable=SC2086 # a command with its options
+unformatted=$(git ls-files -z '*.java' | xargs -0 $format --dry-run)
+[ -z "$unformatted" ] || { printf 'run java -jar .build/java/format.jar --replace on:\n%s\n' "$unformatted" && exit 1; }
 
 echo tsc
 typescript=.build/typescript

@@ -1,0 +1,2 @@
+/** Applications that tests/programs runs against RaftKV. */
+package programs;
