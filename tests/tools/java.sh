@@ -6,7 +6,10 @@ module=tests/programs/testdata/java
 out=.build/java
 export MAVEN_OPTS="-Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${MAVEN_OPTS-}"
 
-maven() { mvn --batch-mode --quiet -Dstyle.color=never --file $module "$@"; }
+# maven prints its log only if it fails. The option --quiet would hide the compiler's warnings.
+maven() {
+	log=$(mvn --batch-mode --no-transfer-progress --file $module "$@" 2>&1) || { printf '%s\n' "$log" && exit 1; }
+}
 
 if ! cmp -s $module/pom.xml $out/installed.xml; then
 	echo "mvn: installing the Java libraries in $out"
