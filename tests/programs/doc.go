@@ -1,4 +1,4 @@
 // Package programs runs unmodified Redis applications against RaftKV: job queues, caches, rate
-// limiters, a real-time framework and frameworks that search. `make deps` installs them, and testdata
-// holds the application code.
+// limiters, a real-time framework, frameworks that search, and Java's clients. `make deps` installs
+// them, and testdata holds the application code.
 package programs
