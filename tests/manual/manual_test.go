@@ -18,12 +18,13 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/example"
+	"github.com/raftkv/raftkv/tests/internal/java"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
-// pageTimeout is generous: a page takes a few seconds on an idle machine.
-const pageTimeout = 3 * time.Minute
+// pageTimeout is generous: on an idle machine a page takes a few seconds, or half a minute with Java.
+const pageTimeout = 5 * time.Minute
 
 func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
 
@@ -82,10 +83,15 @@ func runPage(t *testing.T, path string, programs example.Programs) {
 	if err := os.Symlink(programs.RaftKV, filepath.Join(dir, "raftkv")); err != nil {
 		t.Fatal(err)
 	}
+	classPath, err := java.ClassPath()
+	if err != nil {
+		t.Fatal(err)
+	}
 	// Keep the developer's own settings out of the examples.
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "RAFTKV_") })
 	output := run(t, script, dir, append(env,
 		"PATH="+tools+":"+os.Getenv("PATH"), "MODULE="+programs.Module,
+		"CLASSPATH=.:"+classPath, "JAVA_TOOL_OPTIONS="+java.Options,
 		"RAFTKV_RESP_ADDR=127.0.0.1:"+strconv.Itoa(moved.RESP),
 		"RAFTKV_HTTP_ADDR=127.0.0.1:"+strconv.Itoa(moved.HTTP),
 		"RAFTKV_RAFT_ADDR=127.0.0.1:"+strconv.Itoa(moved.Raft)))

@@ -9,6 +9,8 @@
 //	<!-- background until "text" --> the same, and the next block waits for that output
 //	<!-- first: command -->          a step that the prose describes, such as `stop kv1`
 //	<!-- run: go -->                 a Go program
+//	<!-- run: java -->               a Java program with the class Example, compiled without warnings
+//	<!-- run: spring -->             the properties of the tests' Spring Boot application
 //	<!-- not run: reason -->         not run
 package example
 

@@ -126,6 +126,11 @@ func (p Ports) Script(blocks []Block) (string, error) {
 			}
 		case goProgram:
 			fmt.Fprintf(&b, "mkdir block%d\ncat > block%d/main.go <<'END OF BLOCK'\n%sEND OF BLOCK\n(file=$PWD/block%d/main.go; cd \"$MODULE\"; go run \"$file\")\n", i, i, text, i)
+		case javaProgram:
+			fmt.Fprintf(&b, "cat > Example.java <<'END OF BLOCK'\n%sEND OF BLOCK\n", text)
+			b.WriteString("javac -Xlint:all -Werror -proc:none Example.java\njava Example\n")
+		case springProperties:
+			fmt.Fprintf(&b, "cat > application.properties <<'END OF BLOCK'\n%sEND OF BLOCK\njava programs.SpringApp\n", text)
 		default:
 			if first, ok := strings.CutPrefix(block.Mark, "first: "); ok {
 				b.WriteString(first + "\n")
@@ -163,6 +168,8 @@ const (
 	plain kind = iota
 	background
 	goProgram
+	javaProgram
+	springProperties
 	notRun
 )
 
@@ -177,6 +184,10 @@ func (b *Block) kind() (k kind, until string, err error) {
 		return background, strings.Trim(strings.TrimPrefix(b.Mark, "background until "), `"`), nil
 	case b.Mark == "run: go" && b.Language == "go":
 		return goProgram, "", nil
+	case b.Mark == "run: java" && b.Language == "java":
+		return javaProgram, "", nil
+	case b.Mark == "run: spring" && b.Language == "properties":
+		return springProperties, "", nil
 	case (b.Mark == "" || strings.HasPrefix(b.Mark, "first: ")) && (b.Language == "" || b.Language == "sh"):
 		return plain, "", nil
 	}

@@ -10,22 +10,32 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/raftkv/raftkv/tests/support/repo"
 )
 
-// options make a JVM start quickly and leave the machine to the servers.
-var options = []string{"-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"}
+// Options make a JVM start quickly and leave the machine to the servers.
+const Options = "-Xmx256m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData"
 
-// Command returns the command that runs main, which is a class of the module or the path of a
-// source file. It fails if the module is not compiled or has changed since.
+// Command returns the command that runs a main class of the module.
 func Command(main string, args ...string) (*exec.Cmd, error) {
+	path, err := ClassPath()
+	if err != nil {
+		return nil, err
+	}
+	return exec.Command("java", slices.Concat(strings.Fields(Options), []string{"-cp", path, main}, args)...), nil
+}
+
+// ClassPath returns the module's classes and libraries. It fails if the module is not compiled or
+// has changed since.
+func ClassPath() (string, error) {
 	path, err := classPath()
 	if err != nil {
-		return nil, fmt.Errorf("%w; run make deps FOR=java", err)
+		return "", fmt.Errorf("%w; run make deps FOR=java", err)
 	}
-	return exec.Command("java", slices.Concat(options, []string{"-cp", path, main}, args)...), nil
+	return path, nil
 }
 
 var classPath = sync.OnceValues(func() (string, error) {
