@@ -41,7 +41,7 @@ var javaSetups = []struct {
 			}
 			return nil
 		})
-		return javaTarget{mode: replicatedMode, addrs: []string{replica.Addr, master.Addr}}
+		return javaTarget{mode: replicatedMode, addrs: []string{master.Addr, replica.Addr}}
 	}},
 	{name: "one node", start: func(t *testing.T, flags []string) javaTarget {
 		return javaTarget{mode: plainMode, addrs: proc.StartCluster(t, 1, flags...).Addrs()}
@@ -125,7 +125,7 @@ func TestSpringSessionFailover(t *testing.T) {
 			if mode == plainMode {
 				to.addrs = []string{c.Follower().RESP}
 			}
-			cmd := to.spring(t, "lettuce", "--failover=true")
+			cmd := to.spring(t, "lettuce", "--failover=true", "--spring.data.redis.timeout=10s")
 			input, err := cmd.StdinPipe()
 			proc.Must(t, err)
 			app := worker(t, cmd)
@@ -143,7 +143,6 @@ func (to javaTarget) spring(t *testing.T, client string, properties ...string) *
 	args := append([]string{"--spring.session.data.redis.repository-type=indexed"}, properties...)
 	set := func(name, value string) { args = append(args, "--spring.data.redis."+name+"="+value) }
 	set("client-type", client)
-	set("timeout", "30s")
 	switch nodes := strings.Join(to.addrs, ","); to.mode {
 	case sentinelMode:
 		set("sentinel.master", "mymaster")
@@ -152,7 +151,7 @@ func (to javaTarget) spring(t *testing.T, client string, properties ...string) *
 		set("cluster.nodes", nodes)
 		set("lettuce.cluster.refresh.period", "1s")
 	default:
-		host, port, err := net.SplitHostPort(to.addrs[len(to.addrs)-1]) // Redis's master, or a follower
+		host, port, err := net.SplitHostPort(to.addrs[0])
 		proc.Must(t, err)
 		set("host", host)
 		set("port", port)
