@@ -26,10 +26,16 @@ func calledBy(function string) bool { return bytes.Contains(debug.Stack(), []byt
 // awaitParked waits until redcon serves no connection.
 func awaitParked(t *testing.T) {
 	t.Helper()
+	awaitNotRunning(t, "all clients to be parked", redconLoop)
+}
+
+// awaitNotRunning waits until no goroutine's stack trace contains function.
+func awaitNotRunning(t *testing.T, what, function string) {
+	t.Helper()
 	stacks := make([]byte, 4<<20)
-	until(t, "all clients to be parked", func() bool {
+	until(t, what, func() bool {
 		time.Sleep(10 * time.Millisecond) // Stack stops the world
-		return !bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte(redconLoop))
+		return !bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte(function))
 	})
 }
 

@@ -57,3 +57,25 @@ func TestWaitIsUnblocked(t *testing.T) {
 	s.fake.set(func(f *fake) { f.leader, f.self = node2, false })
 	c.expectEOF()
 }
+
+// On a forwarding port, WAIT polls the leader. The polling must stop however the wait ends.
+func TestForwardedWaitStopsPolling(t *testing.T) {
+	s := forwarding(t)
+	c, other := s.dial(), s.dial()
+	awaitIdle := func(after string) {
+		t.Helper()
+		awaitNotRunning(t, "the polling to stop after "+after, "awaitReplicasViaLeader")
+	}
+	c.roundTrip("WAIT 5 1\r\nWAITAOF 0 5 1\r\n", ":0\r\n*2\r\n:1\r\n:0\r\n")
+	awaitIdle("a timeout")
+
+	id := c.id()
+	s.blocks(c, "WAIT 5 0\r\n")
+	other.roundTrip("CLIENT UNBLOCK "+id+"\r\n", ":1\r\n")
+	c.expect(":0\r\n")
+	awaitIdle("CLIENT UNBLOCK")
+
+	s.blocks(c, "WAIT 5 0\r\n")
+	_ = c.conn.Close()
+	awaitIdle("a disconnect")
+}

@@ -148,7 +148,7 @@ func (s caller) awaitReplicasViaLeader(index uint64, want int, timeout time.Dura
 	if s.AwaitEvent(timeout, func(served func()) (stop func()) {
 		go func() {
 			defer served()
-			for {
+			for ctx.Err() == nil { // a canceled query may still succeed, with the current count
 				if n, err := s.srv.durability.QueryReplicaAcks(ctx, index, want); err != nil || n >= want {
 					return
 				}
