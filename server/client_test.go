@@ -138,7 +138,7 @@ func (c *client) expectDisconnect() {
 }
 
 func TestClientReply(t *testing.T) {
-	const refused = "*1\r\n-ERR Command not allowed inside a transaction\r\n"
+	queued := func(n int) string { return "+OK\r\n" + strings.Repeat("+QUEUED\r\n", n) }
 	for _, tt := range []struct {
 		name, want string
 		in         []string
@@ -148,7 +148,16 @@ func TestClientReply(t *testing.T) {
 		{"skip a session command", "+PONG\r\n", []string{"CLIENT REPLY SKIP", "PING x", "PING"}},
 		{"skip within off", "+OK\r\n", []string{"CLIENT REPLY OFF", "CLIENT REPLY SKIP", "PING", "PING", "CLIENT REPLY ON"}},
 		{"on after skip", "+OK\r\n+PONG\r\n", []string{"CLIENT REPLY SKIP", "CLIENT REPLY ON", "PING"}},
-		{"in a transaction", "+OK\r\n+QUEUED\r\n" + refused, []string{"MULTI", "CLIENT REPLY OFF", "EXEC"}},
+
+		// As in Redis 8.8, the header of EXEC's array also counts the replies that are left out.
+		{"Redisson's batch with skipResult", queued(2) + "*2\r\n+OK\r\n+OK\r\n+PONG\r\n",
+			[]string{"MULTI", "SET k 1", "CLIENT REPLY OFF", "EXEC", "CLIENT REPLY ON", "PING"}},
+		{"off outlasts a transaction", queued(4) + "*4\r\n+OK\r\n+OK\r\n$1\r\n2\r\n",
+			[]string{"MULTI", "SET k 1", "CLIENT REPLY OFF", "INCR k", "PING", "EXEC", "GET k", "CLIENT REPLY ON", "GET k"}},
+		{"off and on in a transaction", queued(4) + "*4\r\n+OK\r\n:2\r\n+PONG\r\n",
+			[]string{"MULTI", "CLIENT REPLY OFF", "INCR k", "CLIENT REPLY ON", "INCR k", "EXEC", "PING"}},
+		{"skip the command after a transaction", queued(3) + "*3\r\n:1\r\n+PONG\r\n$1\r\nb\r\n",
+			[]string{"MULTI", "CLIENT REPLY SKIP", "INCR k", "PING", "EXEC", "ECHO a", "ECHO b"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) { newTestServer(t).dial().roundTrip(inline(tt.in...), tt.want) })
 	}

@@ -242,14 +242,11 @@ func cmdClientNoTouch(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// cmdClientReply implements CLIENT REPLY. Only ON gets a reply. OFF and SKIP are rejected inside
-// EXEC, whose reply array needs an element for every command.
+// cmdClientReply implements CLIENT REPLY. Only ON gets a reply, even inside EXEC, whose array then
+// has fewer elements than its header says. Redis does the same, and Redisson depends on it: it queues
+// OFF, and lets the reply of an ON after EXEC complete the array.
 func cmdClientReply(s caller, args [][]byte, w *resp.Writer) error {
-	mode := spec.Upper(args[2])
-	if s.InExec() && (mode == "OFF" || mode == "SKIP") {
-		return resp.ErrNoMultiCommand
-	}
-	switch mode {
+	switch spec.Upper(args[2]) {
 	case "ON":
 		s.SetReplyMode(session.ReplyOn)
 		w.OK()

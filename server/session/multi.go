@@ -233,7 +233,7 @@ type queuedCommand struct {
 	prepared func(*resp.Writer) error // if set, writes the reply in place of cmd
 }
 
-func (c *queuedCommand) Run(q *pipeline.Queued, w *resp.Writer) {
+func (c *queuedCommand) Run(q *pipeline.Queued, w *resp.Writer) (silent bool) {
 	s := c.s
 	defer func(exec [][]byte) { s.executing, s.args = false, exec }(s.args)
 	s.executing, s.args = true, q.Args
@@ -259,6 +259,7 @@ func (c *queuedCommand) Run(q *pipeline.Queued, w *resp.Writer) {
 		w.Truncate(mark)
 		s.batch.WriteElementError(w, s.WireError(err, nil))
 	}
+	return s.replyMode == ReplyOff
 }
 
 // inline runs the command while the transaction is applied. The result runs on the session's goroutine.

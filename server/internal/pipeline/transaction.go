@@ -66,8 +66,9 @@ type Queued struct {
 
 // A LocalCommand is a queued command that the session runs, rather than the state machine.
 type LocalCommand interface {
-	// Run runs the command and writes its reply or error to w.
-	Run(q *Queued, w *resp.Writer)
+	// Run runs the command and writes its reply or error to w. It reports whether the client's replies
+	// are off afterwards.
+	Run(q *Queued, w *resp.Writer) (silent bool)
 	// NextAccount predicts the session's account after the command has run as account a.
 	NextAccount(q *Queued, a *users.Account) *users.Account
 }
@@ -269,7 +270,9 @@ func (t *Transaction) writeReply(w *resp.Writer, dataReply []byte) {
 		elements = rest
 	}
 	w.Array(len(t.Queue))
+	silent := false
 	for i := range t.Queue {
+		mark := w.Mark()
 		switch q := &t.Queue[i]; {
 		case q.Local == nil:
 			n := resp.Len(elements)
@@ -278,7 +281,10 @@ func (t *Transaction) writeReply(w *resp.Writer, dataReply []byte) {
 		case q.inlineReply != nil:
 			q.inlineReply(w)
 		default:
-			q.Local.Run(q, w)
+			silent = q.Local.Run(q, w)
+		}
+		if silent {
+			w.Truncate(mark)
 		}
 	}
 }
