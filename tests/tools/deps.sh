@@ -54,6 +54,17 @@ node_packages() {
 	(cd "$dir" && npm ci --no-audit --no-fund --prefer-offline --silent && cp package-lock.json node_modules/installed.json)
 }
 
+# python_packages TESTDATA DIRECTORY installs modules for Debian's Python to import.
+python_packages() {
+	dir=.build/$2
+	! cmp -s "$1/requirements.txt" "$dir/installed.txt" || return 0
+	debian python3-pip
+	echo "pip install in $dir"
+	rm -rf "$dir"
+	/usr/bin/python3 -m pip install --quiet --root-user-action ignore --no-deps --target "$dir" -r "$1/requirements.txt"
+	cp "$1/requirements.txt" "$dir/installed.txt"
+}
+
 # redis-tools has the server under the name redis-check-rdb, and starts no service. Valkey 8.0
 # stands in for Redis 7.2, which Debian lacks.
 redis() {
@@ -120,6 +131,7 @@ integration() {
 	# Client libraries, for tests/harness/clients.
 	debian libredis-perl lua-redis lua5.1 php-predis python3-redis ruby ruby-redis
 	node_packages tests/harness/clients/testdata clients/node
+	python_packages tests/harness/clients/testdata clients/python
 	# The browser and its driver, for tests/console.
 	debian chromium
 	node_packages tests/console/testdata console

@@ -2,7 +2,7 @@
 
 // Package clients runs real Redis client libraries against RaftKV and Redis, fails the leader, and
 // measures the effect on applications. It knows the libraries only through their drivers in
-// testdata.
+// testdata and in the Maven module of tests/programs.
 package clients
 
 import (
@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/raftkv/raftkv/tests/internal/java"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
@@ -42,8 +43,10 @@ type Client struct {
 	Modes []Mode
 
 	build   []string        // arguments to go build, for a Go driver
+	class   string          // main class, for a Java driver
 	command []string        // command line, for any other driver
 	probe   []string        // a command line that fails if the library is not installed
+	modules string          // directory under the build directory with Python modules that replace Debian's
 	lacks   map[Mode]string // a feature that the library does not have in a mode
 	// framework marks a driver that uses a framework from tests/programs, and so checks none of the features.
 	framework bool
@@ -66,9 +69,16 @@ var All = []*Client{
 	{Name: "node-redis", Modes: defaultModes, command: []string{"node", "node-redis.js", "redis"}, probe: npm("redis")},
 	{Name: "bullmq", Modes: []Mode{Single}, command: []string{"node", "bullmq.js", "bullmq"}, probe: npm("bullmq"), framework: true},
 	{
-		Name: "redis-py", Modes: defaultModes, command: []string{python, "redis_py.py"}, probe: []string{python, "-c", "import redis"},
+		Name: "redis-py-4.3", Modes: defaultModes, command: []string{python, "redis_py.py"}, probe: []string{python, "-c", "import redis"},
 		lacks: map[Mode]string{Cluster: "transaction"},
 	},
+	{
+		Name: "redis-py", Modes: defaultModes, command: []string{python, "redis_py.py"}, modules: "python",
+		probe: []string{python, "-c", "import redis; assert redis.VERSION >= (8,)"},
+	},
+	{Name: "jedis", Modes: defaultModes, class: "clients.JedisDriver", lacks: map[Mode]string{Cluster: "transaction"}},
+	{Name: "lettuce", Modes: defaultModes, class: "clients.LettuceDriver", lacks: map[Mode]string{Cluster: "transaction"}},
+	redisson,
 	{
 		Name: "phpredis", Modes: defaultModes, command: []string{"php", "phpredis.php"}, probe: []string{"php", "--ri", "redis"},
 		lacks: map[Mode]string{Cluster: "pipeline"},
@@ -87,6 +97,8 @@ var All = []*Client{
 	},
 	CLI,
 }
+
+var redisson = &Client{Name: "redisson", Modes: defaultModes, class: "clients.RedissonDriver"}
 
 // CLI is hiredis, by way of redis-cli. Its pipelines are those of --pipe, which Tools checks.
 var CLI = &Client{
@@ -137,6 +149,9 @@ func Build(clients []*Client) (binary string, err error) {
 
 // Missing returns an error if the library is not installed.
 func (c *Client) Missing(p Paths) error {
+	if c.class != "" {
+		return c.driver(p, nil).Err
+	}
 	if c.probe == nil {
 		return nil
 	}
@@ -151,6 +166,13 @@ func (c *Client) driver(p Paths, args []string) *exec.Cmd {
 	if c.build != nil {
 		return exec.Command(p.built("bin", c.Name), args...)
 	}
+	if c.class != "" {
+		cmd, err := java.Command(c.class, args...)
+		if err != nil {
+			return &exec.Cmd{Path: "java", Err: err}
+		}
+		return cmd
+	}
 	return c.script(p, slices.Concat(c.command, args))
 }
 
@@ -163,5 +185,8 @@ func (c *Client) script(p Paths, words []string) *exec.Cmd {
 	cmd := exec.Command(words[0], words[1:]...)
 	cmd.Dir = p.drivers()
 	cmd.Env = append(os.Environ(), "NODE_PATH="+modules, "LC_ALL=C.UTF-8")
+	if c.modules != "" {
+		cmd.Env = append(cmd.Env, "PYTHONPATH="+p.built(c.modules))
+	}
 	return cmd
 }

@@ -7,10 +7,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // TestMain builds raftkv and the drivers while the machine's network is available, in case go has
@@ -59,7 +61,9 @@ func TestClientsThroughKill(t *testing.T) {
 	p := paths(t)
 	plan, err := NewPlan("")
 	proc.Must(t, err)
-	for _, c := range All {
+	// The JVMs take long to start, so only the nightly tier has them.
+	plan.Clients = tier.Size(slices.DeleteFunc(slices.Clone(All), func(c *Client) bool { return c.class != "" }), All)
+	for _, c := range plan.Clients {
 		need(t, c, p)
 	}
 	outcomes, err := Trial{Paths: p, System: RaftKV, Fault: Restart, Pairs: plan.Pairs(RaftKV), Watch: proc.Timeout}.Run()

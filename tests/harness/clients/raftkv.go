@@ -3,6 +3,7 @@
 package clients
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"syscall"
@@ -82,6 +83,19 @@ func (n nodes) stop(host int, signal syscall.Signal) error {
 }
 
 func (n nodes) restart(host int) error { return n.Nodes[host].Start(n.flags(host)...) }
+
+func (n nodes) transfer(host int) error {
+	_, err := n.Nodes[host].Do(context.Background(), "RAFT.TRANSFER")
+	return err
+}
+
+func (n nodes) settled() error {
+	var err error
+	for _, node := range n.Nodes {
+		err = errors.Join(err, node.Ready())
+	}
+	return errors.Join(err, n.AwaitCaughtUp(proc.Timeout))
+}
 
 func (n nodes) close() error {
 	n.Close()

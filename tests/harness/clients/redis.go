@@ -68,7 +68,7 @@ func (r *redisProcesses) launch(host, port int, conf string) error {
 	if port == sentinelPort {
 		args = append(args, "--sentinel")
 	}
-	cmd, err := realredis.Former.Command(args...)
+	cmd, err := realredis.Redis8.Command(args...)
 	if err != nil {
 		return err
 	}
@@ -108,19 +108,22 @@ func (r *redisProcesses) ask(addr string, args ...any) (any, error) {
 	return c.Do(context.Background(), args...).Result()
 }
 
-// await repeats a command until its reply contains text the given number of times.
-func (r *redisProcesses) await(addr, command, text string, times int) error {
+// expect runs a command, and returns nil if its reply contains text the given number of times.
+func (r *redisProcesses) expect(addr, command, text string, times int) error {
 	var args []any
 	for word := range strings.FieldsSeq(command) {
 		args = append(args, word)
 	}
-	return proc.Poll(proc.Timeout, func() error {
-		reply, err := r.ask(addr, args...)
-		if err != nil || strings.Count(fmt.Sprint(reply), text) != times {
-			return fmt.Errorf("%s at %s: %v, %v", command, addr, reply, err)
-		}
-		return nil
-	})
+	reply, err := r.ask(addr, args...)
+	if err != nil || strings.Count(fmt.Sprint(reply), text) != times {
+		return fmt.Errorf("%s at %s: %v, %v", command, addr, reply, err)
+	}
+	return nil
+}
+
+// await repeats expect until it succeeds.
+func (r *redisProcesses) await(addr, command, text string, times int) error {
+	return proc.Poll(proc.Timeout, func() error { return r.expect(addr, command, text, times) })
 }
 
 // hostOf returns the host that has an address.
@@ -144,21 +147,45 @@ func (s *sentinels) start() error {
 	for host := 0; host < hosts && err == nil; host++ {
 		err = s.launch(host, sentinelPort, fmt.Sprintf(sentinelConf, master, respPort))
 	}
-	for host := 0; host < hosts && err == nil; host++ {
-		addr := address(s.net, host, sentinelPort)
-		err = errors.Join(s.await(addr, "SENTINEL REPLICAS mymaster", "master-link-status ok", hosts-1),
-			s.await(addr, "SENTINEL SENTINELS mymaster", "flags sentinel ", hosts-1))
+	if err != nil {
+		return err
+	}
+	return proc.Poll(proc.Timeout, s.settled)
+}
+
+func (s *sentinels) settled() error {
+	_, master, err := s.leader()
+	if err != nil {
+		return err
+	}
+	err = s.expect(master, "INFO replication", "state=online", hosts-1)
+	for _, addr := range addresses(s.net, 0, sentinelPort) {
+		err = errors.Join(err, s.expect(addr, "SENTINEL MASTER mymaster", "flags master ", 1),
+			s.expect(addr, "SENTINEL REPLICAS mymaster", "master-link-status ok", hosts-1),
+			s.expect(addr, "SENTINEL SENTINELS mymaster", "flags sentinel ", hosts-1))
 	}
 	return err
 }
 
+// leader returns the master that two sentinels name. The third may be cut off.
 func (s *sentinels) leader() (host int, addr string, err error) {
-	reply, err := s.ask(address(s.net, 1, sentinelPort), "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
-	if err != nil {
-		return 0, "", err
+	var named []string
+	for _, sentinel := range addresses(s.net, 1, sentinelPort) {
+		reply, askErr := s.ask(sentinel, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+		if askErr != nil {
+			err = askErr
+			continue
+		}
+		if addr = fmt.Sprintf("%s:%s", reply.([]any)...); slices.Contains(named, addr) {
+			return s.hostOf(addr), addr, nil
+		}
+		named = append(named, addr)
 	}
-	addr = fmt.Sprintf("%s:%s", reply.([]any)...)
-	return s.hostOf(addr), addr, nil
+	return 0, "", errors.Join(fmt.Errorf("the sentinels name %v", named), err)
+}
+
+func (s *sentinels) transfer(host int) error {
+	return s.await(address(s.net, host+1, sentinelPort), "SENTINEL FAILOVER mymaster", "OK", 1)
 }
 
 func (s *sentinels) addrs(_ Mode, leader int) []string { return addresses(s.net, leader, sentinelPort) }
@@ -183,10 +210,21 @@ func (s *shards) start() (err error) {
 	for i := 0; i < hosts && err == nil; i++ {
 		err = s.replicate(all[hosts+i], all[i])
 	}
-	for i := 0; i < len(all) && err == nil; i++ {
-		err = errors.Join(s.await(all[i], "CLUSTER NODES", "slave ", hosts), s.await(all[i], "CLUSTER INFO", "cluster_state:ok", 1))
+	if err != nil {
+		return err
+	}
+	return proc.Poll(proc.Timeout, s.settled)
+}
+
+func (s *shards) settled() (err error) {
+	for addr := range s.running {
+		err = errors.Join(err, s.expect(addr, "CLUSTER NODES", "slave ", hosts), s.expect(addr, "CLUSTER INFO", "cluster_state:ok", 1))
 	}
 	return err
+}
+
+func (s *shards) transfer(host int) error {
+	return s.expect(address(s.net, host+1, replicaPort), "CLUSTER FAILOVER", "OK", 1)
 }
 
 func (s *shards) replicate(replica, master string) error {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"regexp"
 	"strings"
 )
 
@@ -20,9 +21,10 @@ type Row struct {
 // name returns the client's name and version. Older versions already have the version in their
 // name.
 func (r Row) name() string {
-	name, _, _ := strings.Cut(r.Client.Name, "-9.")
-	return name + " " + r.Ours.Version
+	return versionSuffix.ReplaceAllString(r.Client.Name, "") + " " + r.Ours.Version
 }
+
+var versionSuffix = regexp.MustCompile(`-[\d.]+$`)
 
 // Table holds all results.
 type Table []Row

@@ -30,12 +30,13 @@ const (
 	Kill      Fault = "kill"      // kill -9, without restart
 	Restart   Fault = "restart"   // kill -9, with immediate restart
 	Term      Fault = "term"      // SIGTERM, without restart
+	Transfer  Fault = "transfer"  // an operator moves leadership, and the server keeps running
 	Partition Fault = "partition" // all packets to and from its host are dropped
 	Split     Fault = "split"     // only packets from other servers are dropped; clients still reach it
 )
 
 // Faults lists the faults.
-var Faults = []Fault{Kill, Restart, Term, Partition, Split}
+var Faults = []Fault{Kill, Restart, Term, Transfer, Partition, Split}
 
 // Each server has its own side of the network, and the drivers use the next side.
 const hosts = 3
@@ -59,6 +60,10 @@ type servers interface {
 	stop(host int, signal syscall.Signal) error
 	// restart starts the server of a host again.
 	restart(host int) error
+	// transfer asks for another server to take over from the leader on host.
+	transfer(host int) error
+	// settled returns nil if all servers follow one leader and can survive a fault.
+	settled() error
 	// close stops all processes and returns their failures.
 	close() error
 }
@@ -104,7 +109,7 @@ type deployment struct {
 	servers
 	net   *network.Network
 	paths Paths
-	host  int // host of the initial leader
+	host  int // host of the leader before the fault
 }
 
 // with starts the system, calls use, and stops the system.
@@ -213,6 +218,8 @@ func (s *deployment) inject(fault Fault) error {
 		return errors.Join(s.stop(s.host, syscall.SIGKILL), s.restart(s.host))
 	case Term:
 		return s.stop(s.host, syscall.SIGTERM)
+	case Transfer:
+		return s.transfer(s.host)
 	}
 	var paths []network.Path
 	for other := range s.net.Len() {

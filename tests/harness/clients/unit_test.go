@@ -79,7 +79,7 @@ func TestPlan(t *testing.T) {
 	if err != nil || len(p.Pairs(RaftKV)) != 3 || len(p.Pairs(RedisCluster)) != 1 || !slices.Equal(p.Faults, []Fault{Term}) || len(p.Systems) != 1 {
 		t.Errorf("%+v, %v", p, err)
 	}
-	for only, want := range map[string]string{"jedis": `"jedis" is none of go-redis-9.23, `, "redigo,cluster": "none of these clients"} {
+	for only, want := range map[string]string{"hedis": `"hedis" is none of go-redis-9.23, `, "redigo,cluster": "none of these clients"} {
 		if _, err := NewPlan(only); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", only, err, want)
 		}

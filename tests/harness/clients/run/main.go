@@ -5,12 +5,14 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
 	"maps"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9/logging"
@@ -24,11 +26,12 @@ import (
 const dirEnv = "RAFTKV_CLIENTS_DIR"
 
 var (
-	only  = flag.String("only", "", "comma-separated clients, modes, faults and grow, and raftkv to leave Redis out; all if empty")
-	watch = flag.Duration("watch", 20*time.Second, "how long to wait after a fault for the clients to recover")
-	keys  = flag.Int("keys", 1_000_000, "number of 100-byte values in the cluster that grows")
-	rate  = flag.String("move-rate", "32mb", "bytes per second that a group of that cluster may send")
-	keep  = flag.Bool("keep", false, "keep the logs, even on success")
+	only      = flag.String("only", "", "comma-separated clients, modes, faults, grow and locks, and raftkv to leave Redis out; all if empty")
+	watch     = flag.Duration("watch", 20*time.Second, "how long to wait after a fault for the clients to recover")
+	keys      = flag.Int("keys", 1_000_000, "number of 100-byte values in the cluster that grows")
+	rate      = flag.String("move-rate", "32mb", "bytes per second that a group of that cluster may send")
+	failovers = flag.Int("failovers", 0, "number of failovers in the lock trial, if not the usual 50")
+	keep      = flag.Bool("keep", false, "keep the logs, even on success")
 )
 
 func main() {
@@ -61,6 +64,11 @@ func run() (code int, err error) {
 			var growCode int
 			growCode, err = reportGrowth(plan.Grows[i], paths)
 			code = max(code, growCode)
+		}
+		if len(plan.Locks) > 0 && err == nil {
+			var lockCode int
+			lockCode, err = reportLocks(plan.Locks, paths)
+			code = max(code, lockCode)
 		}
 		return code, err
 	}
@@ -128,6 +136,25 @@ func reportGrowth(g clients.Grow, paths clients.Paths) (code int, err error) {
 		fmt.Println("\nFAILED", failure)
 	}
 	return min(len(failures), 1), nil
+}
+
+// reportLocks runs the trials concurrently, because they mostly wait. It prints their table and any failures.
+func reportLocks(trials []clients.LockTrial, paths clients.Paths) (code int, err error) {
+	tables, errs := make([]clients.LockTable, len(trials)), make([]error, len(trials))
+	var running sync.WaitGroup
+	for i, trial := range trials {
+		trial.Failovers = cmp.Or(*failovers, trial.Failovers)
+		fmt.Fprintf(os.Stderr, "%s: Redisson's locks and tasks through %d failovers\n", trial.System.Name, trial.Failovers)
+		running.Go(func() { tables[i], errs[i] = trial.Run(paths) })
+	}
+	running.Wait()
+	table := slices.Concat(tables...)
+	table.Print(os.Stdout)
+	failures := table.Failures()
+	for _, failure := range failures {
+		fmt.Println("\nFAILED", failure)
+	}
+	return min(len(failures), 1), errors.Join(errs...)
 }
 
 // measure does one trial for each fault and system.

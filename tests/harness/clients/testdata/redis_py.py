@@ -34,8 +34,8 @@ c.xadd(prefix + "stream", {"f": "v"}, id="1-1")
 say("stream", entry, fields[b"f"])
 
 say("pipeline", *c.pipeline(transaction=False).incr(prefix + "pipeline").incr(prefix + "pipeline").execute())
-if mode != "cluster":
-    say("transaction", *c.pipeline().incr(prefix + "transaction").incr(prefix + "transaction").execute())
+if mode != "cluster" or redis.VERSION >= (6, 2):
+    say("transaction", *c.pipeline(transaction=True).incr(prefix + "transaction").incr(prefix + "transaction").execute())
 say("script", c.eval("return redis.call('INCRBY', KEYS[1], ARGV[1])", 1, prefix + "script", 7))
 
 sub = c.pubsub()
