@@ -63,6 +63,32 @@ func TestClusterNodes(t *testing.T) {
 	check("leader dead", at1+"myself,slave "+two+" 0 0 0 connected", at2+"master,fail? - 0 0 0 disconnected 0-16383")
 }
 
+// Lettuce resends a dead node's commands only if the node is flagged noaddr.
+func TestClusterNodesForLettuce(t *testing.T) {
+	dead := func(f *fake) { f.gone = "node2" }
+	for _, tc := range []struct {
+		library, version string
+		change           func(*fake)
+		want             string // the flags of node2
+	}{
+		{"Lettuce", "7.9.0.RELEASE/abc", dead, "slave,fail,noaddr"},
+		{"Lettuce(spring-data-redis_v4.2.0)", "10.0.0", dead, "slave,fail,noaddr"},
+		{"Lettuce", "7.9.0", func(*fake) {}, "slave"},
+		{"Lettuce", "7.9.0", func(f *fake) { f.leader, f.self, f.gone = system.Member{}, false, "node2" }, "slave,fail?"},
+		{"Lettuce", "6.8.1.RELEASE", dead, "slave,fail"},
+		{"jedis", "8.0.2", dead, "slave,fail"},
+	} {
+		s := newTestServer(t)
+		s.fake.set(tc.change)
+		c := s.dial()
+		c.roundTrip("CLIENT SETINFO lib-name "+tc.library+"\r\nCLIENT SETINFO lib-ver "+tc.version+"\r\n", "+OK\r\n+OK\r\n")
+		got := c.call("CLUSTER NODES")
+		if !strings.Contains(got, "@8001 "+tc.want+" ") {
+			t.Errorf("%s %s: got %q, want the flags %s", tc.library, tc.version, got, tc.want)
+		}
+	}
+}
+
 // SLOTS lists the leader and the live nodes, and fails without a leader. SHARDS reports whatever is
 // known.
 func TestClusterSlots(t *testing.T) { simulate(t, testClusterSlots) }

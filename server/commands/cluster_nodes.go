@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -66,8 +67,9 @@ func (s caller) clusterName() string {
 
 // nodeLine formats a line of CLUSTER NODES, without the newline: eight fields, plus the slots for
 // the master. An unresponsive node is flagged "fail" if there is a leader (and hence a quorum), and
-// "fail?" otherwise. See redis/src/cluster.c:clusterGenNodeDescription.
-func (v *shardView) nodeLine(n *nodeView) string {
+// "fail?" otherwise. With dropFailed, a failed replica is also flagged "noaddr". See
+// redis/src/cluster.c:clusterGenNodeDescription.
+func (v *shardView) nodeLine(n *nodeView, dropFailed bool) string {
 	_, bus := route.HostPort(n.Raft)
 	var flags []string
 	if n.myself {
@@ -87,16 +89,30 @@ func (v *shardView) nodeLine(n *nodeView) string {
 	if !n.myself && !n.Alive {
 		link = "disconnected"
 		flags = append(flags, map[bool]string{false: "fail", true: "fail?"}[v.leaderless])
+		if dropFailed && !v.leaderless && n.name != v.master {
+			flags = append(flags, "noaddr")
+		}
 	}
 	return fmt.Sprintf("%s %s:%d@%d %s %s 0 0 %d %s%s",
 		n.name, n.host, n.port, bus, strings.Join(flags, ","), master, v.epoch, link, slots.String())
 }
 
+// waitsForFailedNodes reports whether the client is Lettuce 7 or later. Lettuce ignores the flag "fail", and keeps
+// a dead node's commands queued until they time out. If the node is flagged "noaddr", it sends them to the new master.
+// Earlier versions do not refresh their topology by default, so they would reject the node after its return.
+func (s caller) waitsForFailedNodes() bool {
+	name, version := s.Library()
+	major, _, _ := strings.Cut(version, ".")
+	n, err := strconv.Atoi(major)
+	return strings.HasPrefix(name, "Lettuce") && err == nil && n >= 7
+}
+
 func cmdClusterNodes(s caller, _ [][]byte, w *resp.Writer) error {
+	dropFailed := s.waitsForFailedNodes()
 	var b strings.Builder
 	for _, sh := range s.currentLayout().shards {
 		for i := range sh.nodes {
-			b.WriteString(sh.nodeLine(&sh.nodes[i]) + "\n")
+			b.WriteString(sh.nodeLine(&sh.nodes[i], dropFailed) + "\n")
 		}
 	}
 	w.Verbatim("txt", b.String())
@@ -115,7 +131,7 @@ func cmdClusterReplicas(s caller, args [][]byte, w *resp.Writer) error {
 	var lines []string
 	for _, n := range sh.nodes {
 		if n.name != name && !n.placeholder {
-			lines = append(lines, sh.nodeLine(&n))
+			lines = append(lines, sh.nodeLine(&n, false))
 		}
 	}
 	writeStrings(w, lines)
