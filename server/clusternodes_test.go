@@ -61,6 +61,14 @@ func TestClusterNodes(t *testing.T) {
 	check("no leader", at1+"myself,slave "+two+" 0 0 0 connected", at2+"master - 0 0 0 connected 0-16383")
 	s.fake.set(func(f *fake) { f.gone = "node2" })
 	check("leader dead", at1+"myself,slave "+two+" 0 0 0 connected", at2+"master,fail? - 0 0 0 disconnected 0-16383")
+
+	// A former leader that is cut off points to the other side, because Redisson asks no other node.
+	s.fake.set(func(f *fake) { f.leader, f.self, f.gone, f.voters = node1, true, "", true })
+	check("leader again", at1+"myself,master - 0 0 0 connected 0-16383", at2+"slave "+one+" 0 0 0 connected")
+	s.fake.set(func(f *fake) { f.leader, f.self = system.Member{}, false })
+	check("election", at1+"myself,slave - 0 0 0 connected", at2+"slave - 0 0 0 connected")
+	s.fake.set(func(f *fake) { f.gone = "node2" })
+	check("cut off", at1+"myself,slave "+two+" 0 0 0 connected", at2+"master,fail? - 0 0 0 disconnected 0-16383")
 }
 
 // Lettuce resends a dead node's commands only if the node is flagged noaddr.

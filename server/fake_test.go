@@ -59,6 +59,7 @@ type fake struct {
 	holders    int                                     // guarded by mu: how many other members have the log up to stored
 	stored     uint64                                  // guarded by mu
 	gone       string                                  // guarded by mu: ID of a dead member
+	voters     bool                                    // the members are reported as voters
 	ahead      uint64                                  // empty entries that node2 is ahead by; 0 if it reports no index
 	admin      func(what string, args ...string) error // guarded by mu
 }
@@ -233,7 +234,7 @@ func (f *fake) Members() []api.MemberStatus {
 	defer f.mu.Unlock()
 	list := []api.MemberStatus{{Member: node1, Role: api.Follower}, {Member: node2, Role: api.Follower}}
 	for i := range list {
-		list[i].Alive = list[i].ID != f.gone
+		list[i].Alive, list[i].Voter = list[i].ID != f.gone, f.voters
 		if list[i].ID == f.leader.ID {
 			list[i].Role, list[i].Member = api.Leader, f.leader
 		}

@@ -107,10 +107,16 @@ func (s caller) waitsForFailedNodes() bool {
 	return strings.HasPrefix(name, "Lettuce") && err == nil && n >= 7
 }
 
+// cmdClusterNodes names a master even if this node is cut off and remembers none. Redisson asks only the node that it
+// knows as master, so it would otherwise never look at the other side of the partition.
 func cmdClusterNodes(s caller, _ [][]byte, w *resp.Writer) error {
+	v := s.currentLayout()
+	if v.own.master == "" && !s.isRetired() && v.own.isCutOff() {
+		v.own.setMaster(v.own.likelyMaster())
+	}
 	dropFailed := s.waitsForFailedNodes()
 	var b strings.Builder
-	for _, sh := range s.currentLayout().shards {
+	for _, sh := range v.shards {
 		for i := range sh.nodes {
 			b.WriteString(sh.nodeLine(&sh.nodes[i], dropFailed) + "\n")
 		}

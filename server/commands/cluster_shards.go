@@ -146,23 +146,29 @@ func peerShard(via route.Port, p shard.Peer, down bool) *shardView {
 // answer for up to a minute, so it should be a member that can redirect them. If this node cannot reach a
 // quorum, any leader is on the other side of the partition, so it prefers a member that it cannot reach.
 func (v *shardView) likelyMaster() string {
-	voters, reached := 0, 0
-	for _, n := range v.nodes {
-		voters += boolToInt(n.Voter)
-		reached += boolToInt(n.Voter && (n.myself || !isDown(&n.MemberStatus)))
-	}
+	cutOff := v.isCutOff()
 	rank := func(n nodeView) int {
 		switch {
 		case n.port == 0:
 			return 0
 		case n.myself:
 			return 1
-		case !n.Voter || isDown(&n.MemberStatus) == (2*reached > voters):
+		case !n.Voter || isDown(&n.MemberStatus) != cutOff:
 			return 2
 		}
 		return 3
 	}
 	return slices.MaxFunc(v.nodes, func(a, b nodeView) int { return rank(a) - rank(b) }).ID
+}
+
+// isCutOff reports whether this node reaches no quorum of the voters that it knows.
+func (v *shardView) isCutOff() bool {
+	voters, reached := 0, 0
+	for _, n := range v.nodes {
+		voters += boolToInt(n.Voter)
+		reached += boolToInt(n.Voter && (n.myself || !isDown(&n.MemberStatus)))
+	}
+	return reached < voters && 2*reached <= voters
 }
 
 func (v *shardView) slots() []shard.Range { return v.owners.Of(v.group).Ranges() }
