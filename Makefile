@@ -103,7 +103,7 @@ chaos: ## inject faults into a real cluster, and check what its clients saw
 soak: build ## run mixed traffic with regular failovers, and check for lost writes, other elections and leaks
 	$(call HARNESS,bench/soak) -duration $(or $(DURATION),1h) -every $(or $(EVERY),1m) $(RATE:%=-rate %) $(KEYS:%=-keys %) -data "$(DATA)"
 clients: ## run real client libraries through the leader's faults, compared with Redis
-	@$(call HARNESS,clients/run) -only "$(ONLY)" $(RATE:%=-move-rate %) $(KEYS:%=-keys %)
+	@$(call HARNESS,clients/run) -only "$(ONLY)" $(ROUNDS:%=-rounds %) $(RATE:%=-move-rate %) $(KEYS:%=-keys %)
 
 # The runs of make long
 long-kill: #: kill -9 random nodes under load, and count lost writes

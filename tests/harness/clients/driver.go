@@ -74,6 +74,7 @@ func (d *driver) start(side *network.Side) (err error) {
 	defer late.Stop()
 	said, last := map[string]string{}, "its start"
 	for d.out.Scan() {
+		late.Reset(proc.Timeout)
 		name, value, _ := strings.Cut(d.out.Text(), " ")
 		if name == "ready" && d.Client.framework {
 			return nil

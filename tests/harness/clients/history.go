@@ -3,6 +3,7 @@
 package clients
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -43,6 +44,17 @@ type Outcome struct {
 // Met reports whether the goal is met.
 func (o *Outcome) Met() bool {
 	return o.Broken == nil && o.Recovered && o.Errors == 0 && o.Pause <= goalPause && o.Lost == 0
+}
+
+// median returns the outcome with the median pause. So that no failure is hidden, it has the most
+// lost and duplicated writes of any outcome, and is broken if any is.
+func median(outcomes []*Outcome) *Outcome {
+	slices.SortFunc(outcomes, func(a, b *Outcome) int { return cmp.Compare(a.Pause, b.Pause) })
+	m := *outcomes[len(outcomes)/2]
+	for _, o := range outcomes {
+		m.Broken, m.Lost, m.Twice = cmp.Or(m.Broken, o.Broken), max(m.Lost, o.Lost), max(m.Twice, o.Twice)
+	}
+	return &m
 }
 
 // steady reports whether the client has recently been writing without errors, after since.

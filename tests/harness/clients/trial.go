@@ -88,6 +88,7 @@ type Trial struct {
 	Fault  Fault
 	Pairs  []Pair
 	Watch  time.Duration // how long to wait after the fault for all clients to recover
+	Delay  time.Duration // how much longer the clients write before the fault
 }
 
 // Run does the trial in a private network. network.Isolate must have started the process.
@@ -102,6 +103,28 @@ func (t Trial) Run() (outcomes map[Pair]*Outcome, err error) {
 		}
 	}
 	return outcomes, err
+}
+
+// Repeat does the trial several times, and returns each client's median outcome. Many libraries poll
+// the topology, so the rounds spread their faults over the longest usual period.
+func (t Trial) Repeat(rounds int) (map[Pair]*Outcome, error) {
+	const period = 5 * time.Second
+	all := map[Pair][]*Outcome{}
+	for round := range rounds {
+		t.Delay = period * time.Duration(round) / time.Duration(rounds)
+		outcomes, err := t.Run()
+		if err != nil {
+			return nil, err
+		}
+		for pair, o := range outcomes {
+			all[pair] = append(all[pair], o)
+		}
+	}
+	medians := map[Pair]*Outcome{}
+	for pair, outcomes := range all {
+		medians[pair] = median(outcomes)
+	}
+	return medians, nil
 }
 
 // deployment is a running system.
@@ -155,7 +178,7 @@ func (t Trial) run(s *deployment) (map[Pair]*Outcome, error) {
 		writers = append(writers, d)
 		writing.Go(d.write)
 	}
-	awaitSteady(writers, time.Now().Add(time.Second), t.Watch)
+	awaitSteady(writers, time.Now().Add(time.Second+t.Delay), t.Watch+t.Delay)
 	if host, _, err := s.leader(); err != nil || host != s.host {
 		return nil, errors.Join(errMoved, err)
 	}

@@ -58,6 +58,44 @@ func TestOutcome(t *testing.T) {
 	}
 }
 
+func TestMedian(t *testing.T) {
+	broken := errors.New("no script")
+	got := median([]*Outcome{{Pause: 9, Lost: 2}, {Pause: 1, Twice: 1, Broken: broken}, {Pause: 5, Errors: 3}})
+	if want := (Outcome{Pause: 5, Errors: 3, Lost: 2, Twice: 1, Broken: broken}); *got != want {
+		t.Errorf("got %+v, want %+v", *got, want)
+	}
+}
+
+func TestLedger(t *testing.T) {
+	for _, tc := range []struct {
+		name, lines string
+		want        LockRow
+	}{
+		{"in turn", "held RLock a 5 9 0;held RLock a -3 5 0", LockRow{Kind: "RLock", Uses: 2}},
+		{"different locks", "held RLock a 1 9 0;held RLock b 2 3 0", LockRow{Kind: "RLock", Uses: 2}},
+		{"within a long hold", "held RLock a 2 3 0;held RLock a 4 5 0;held RLock a 1 9 0", LockRow{Kind: "RLock", Uses: 3, Overlaps: 2}},
+		{"rising tokens", "held RFencedLock a 3 4 7;held RFencedLock a 1 2 5", LockRow{Kind: "RFencedLock", Uses: 2}},
+		{
+			"tokens that start over", "held RFencedLock a 1 2 6;held RFencedLock a 3 4 5;held RFencedLock a 5 6 6;held RFencedLock a 7 8 7",
+			LockRow{Kind: "RFencedLock", Uses: 4, Stale: 2},
+		},
+		{"done before its acknowledgement", "done RBlockingQueue 1;sent RBlockingQueue 1", LockRow{Kind: "RBlockingQueue", Uses: 1}},
+		{"lost", "sent RBlockingQueue 1;done RBlockingQueue 2;done RReliableTopic 1", LockRow{Kind: "RBlockingQueue", Uses: 1, Lost: 1}},
+		{"twice", "sent RBlockingQueue 1;done RBlockingQueue 1;done RBlockingQueue 1", LockRow{Kind: "RBlockingQueue", Uses: 1, Twice: 1}},
+	} {
+		l := newLedger()
+		for line := range strings.SplitSeq(tc.lines, ";") {
+			l.record(line)
+		}
+		if got := l.rows(nil, ""); !slices.Contains(got, tc.want) {
+			t.Errorf("%s: got %+v, want %+v", tc.name, got, tc.want)
+		}
+		if got, want := l.drained(), tc.want.Lost == 0; got != want {
+			t.Errorf("%s: drained is %v, want %v", tc.name, got, want)
+		}
+	}
+}
+
 func TestCheckFeatures(t *testing.T) {
 	said := map[string]string{}
 	for _, f := range features {

@@ -27,6 +27,7 @@ const dirEnv = "RAFTKV_CLIENTS_DIR"
 
 var (
 	only      = flag.String("only", "", "comma-separated clients, modes, faults, grow and locks, and raftkv to leave Redis out; all if empty")
+	rounds    = flag.Int("rounds", 1, "number of trials of each fault, of which the table shows the median")
 	watch     = flag.Duration("watch", 20*time.Second, "how long to wait after a fault for the clients to recover")
 	keys      = flag.Int("keys", 1_000_000, "number of 100-byte values in the cluster that grows")
 	rate      = flag.String("move-rate", "32mb", "bytes per second that a group of that cluster may send")
@@ -48,6 +49,9 @@ func main() {
 // run builds raftkv and the drivers while it has network access, then re-executes itself in a
 // private network.
 func run() (code int, err error) {
+	if *rounds < 1 {
+		return 0, errors.New("-rounds must be at least 1")
+	}
 	plan, err := clients.NewPlan(*only)
 	if err != nil {
 		return 0, err
@@ -157,7 +161,7 @@ func reportLocks(trials []clients.LockTrial, paths clients.Paths) (code int, err
 	return min(len(failures), 1), errors.Join(errs...)
 }
 
-// measure does one trial for each fault and system.
+// measure does the trials for each fault and system.
 func measure(plan *clients.Plan, paths clients.Paths) (table clients.Table, err error) {
 	for _, fault := range plan.Faults {
 		ours, theirs := map[clients.Pair]*clients.Outcome{}, map[clients.Pair]*clients.Outcome{}
@@ -167,7 +171,7 @@ func measure(plan *clients.Plan, paths clients.Paths) (table clients.Table, err 
 				continue
 			}
 			fmt.Fprintf(os.Stderr, "%s, %s: %d programs\n", sys.Name, fault, len(trial.Pairs))
-			outcomes, err := trial.Run()
+			outcomes, err := trial.Repeat(*rounds)
 			if err != nil {
 				return nil, fmt.Errorf("%s, %s: %w", sys.Name, fault, err)
 			}

@@ -40,6 +40,7 @@ public final class Locks {
     var clients = new RedissonClient[CLIENTS];
     for (int i = 0; i < CLIENTS; i++) {
       clients[i] = target.redisson();
+      say("connected", i);
     }
     var tasks = new Tasks(target, clients[0], clients[1]);
     Harness.listen(
