@@ -107,6 +107,47 @@ func TestClusterPortServesSentinelClients(t *testing.T) {
 	c.expectEOF()
 }
 
+// A write that TCP delivers after a partition must not run, because its client has moved to the new leader.
+func TestFormerLeaderRefusesWritesFromBeforeAnOutage(t *testing.T) {
+	const refused = "-CLUSTERDOWN The cluster has no leader: this node was cut off and replaced after the connection opened; connect again\r\n"
+	for _, tc := range []struct {
+		name    string
+		outage  time.Duration
+		leaders []int // after the outage
+		refuses bool
+	}{
+		{"an election", time.Second, []int{2}, false},
+		{"replaced", time.Minute, []int{2}, true},
+		{"elected again", time.Minute, []int{1}, false},
+		{"replaced and elected again", time.Minute, []int{2, 1}, true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				s := newClusterFixture(t)
+				ofFollower, _ := s.connect(forwardPort, "PING")
+				s.elect(1)
+				ofLeader, _ := s.connect(forwardPort, "PING")
+				s.elect(0)
+				time.Sleep(tc.outage)
+				for _, n := range tc.leaders {
+					s.elect(n)
+					time.Sleep(time.Second)
+				}
+				ofFollower.roundTrip(inline("SET k 1"), "+OK\r\n")
+				s.dial(forwardPort).roundTrip(inline("SET k 2"), "+OK\r\n")
+				if !tc.refuses {
+					ofLeader.roundTrip(inline("SET k 3"), "+OK\r\n")
+					return
+				}
+				ofLeader.send(inline("SET k 3", "SET k 4"))
+				ofLeader.expect(refused + refused)
+				ofLeader.expectEOF()
+				ofFollower.roundTrip(inline("GET k"), "$1\r\n2\r\n")
+			})
+		})
+	}
+}
+
 func TestFormerLeaderDropsClientsThatIgnoreMoved(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		const moved = "-MOVED 12182 10.0.0.1:6372\r\n"

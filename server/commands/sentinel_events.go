@@ -25,6 +25,7 @@ func (srv *Server) PublishSentinelEvents(sh *session.Shared) {
 	for {
 		changed := srv.inspector.Changed()
 		leader, self, known := sh.Replicator.Leader()
+		sh.ObserveLeader(self, known)
 		if known {
 			srv.leader.record(leader, self)
 		}

@@ -272,3 +272,6 @@ func (sh *Shared) warnCrossProtocol(addr string) {
 			"client", addr)
 	}
 }
+
+// ObserveLeader calls route.Config.ObserveLeader for the sessions' routes.
+func (sh *Shared) ObserveLeader(self, known bool) { sh.routeConfig.ObserveLeader(self, known) }

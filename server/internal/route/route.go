@@ -67,6 +67,7 @@ type Config struct {
 	LeaderWait time.Duration
 
 	slots     slotState
+	outages   outages
 	crossSlot crossSlotStats
 }
 
