@@ -14,8 +14,11 @@ import (
 
 // The Redisson objects of a LockTrial.
 var (
-	lockKinds = []string{"RLock", "RFencedLock", "RSemaphore"}
+	lockKinds = []string{"RLock", "RFencedLock", "RSemaphore", "RSemaphore-no-retry", "RPermitExpirableSemaphore"}
 	taskKinds = []string{"RBlockingQueue", "RReliableTopic", "RExecutorService"}
+	// unsafeKinds break their promise with any server when a reply is lost, so they are only counted. Redisson
+	// resends the release of a permit, and trims a topic's stream without regard to unacknowledged messages.
+	unsafeKinds = []string{"RSemaphore", "RReliableTopic"}
 )
 
 // hold is an interval in which a client had a lock whose lease had not ended.
@@ -173,7 +176,8 @@ func (t LockTable) Print(w io.Writer) {
 // Failures describes each object that was never used, or that broke its promise on RaftKV.
 func (t LockTable) Failures() (found []string) {
 	for _, r := range t {
-		if r.Uses == 0 || r.System == RaftKV && r.Overlaps+r.Stale+r.Lost > 0 {
+		safe := r.System == RaftKV && !slices.Contains(unsafeKinds, r.Kind)
+		if r.Uses == 0 || safe && r.Overlaps+r.Stale+r.Lost > 0 {
 			found = append(found, fmt.Sprintf("%s on %s, %s: %d uses, %d overlaps, %d tokens that did not rise, %d tasks lost",
 				r.Kind, r.System.Name, r.Mode, r.Uses, r.Overlaps, r.Stale, r.Lost))
 		}

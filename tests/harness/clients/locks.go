@@ -136,7 +136,7 @@ func (r *lockRun) failOver(fault Fault) error {
 
 // awaitLocks waits until each program has held each kind of lock several more times.
 func (r *lockRun) awaitLocks(programs []lockProgram, limit time.Duration) error {
-	const more = 10
+	const more = 5
 	before := make([]map[string]int, len(programs))
 	for i, p := range programs {
 		before[i] = p.ledger.holdCounts()

@@ -27,8 +27,8 @@ public final class Locks {
   private static final int[] MAX_HOLD_MILLIS = {100, 1000, 7000};
 
   /**
-   * Part of the semaphores' names. A permit has no lease, so an error can leak it. The harness
-   * therefore asks for new semaphores before each failover.
+   * Part of the semaphores' names. An error can leak a permit. The harness therefore asks for new
+   * semaphores before each failover.
    */
   private static final AtomicInteger ROUND = new AtomicInteger();
 
@@ -42,6 +42,7 @@ public final class Locks {
       clients[i] = target.redisson();
       say("connected", i);
     }
+    var noRetry = target.redisson(servers -> servers.setRetryAttempts(0));
     var tasks = new Tasks(target, clients[0], clients[1]);
     Harness.listen(
         command -> {
@@ -49,7 +50,7 @@ public final class Locks {
             case "start" -> {
               tasks.start();
               for (var client : clients) {
-                compete(client, target);
+                compete(client, noRetry, target);
               }
             }
             case "round" -> ROUND.incrementAndGet();
@@ -59,13 +60,17 @@ public final class Locks {
         });
   }
 
-  private static void compete(RedissonClient client, Target target) {
+  private static void compete(RedissonClient client, RedissonClient noRetry, Target target) {
     for (int millis : MAX_HOLD_MILLIS) {
       var lock = client.getLock(target.key("lock" + millis));
       var fenced = client.getFencedLock(target.key("fenced" + millis));
       Loop.start(() -> useLock(lock, millis));
       Loop.start(() -> useFencedLock(fenced, millis));
-      Loop.start(() -> useSemaphore(client, target.key("semaphore" + millis), millis));
+      Loop.start(
+          () -> useSemaphore("RSemaphore", client, target.key("semaphore" + millis), millis));
+      Loop.start(
+          () -> useSemaphore("RSemaphore-no-retry", noRetry, target.key("once" + millis), millis));
+      Loop.start(() -> usePermit(client, target.key("permit" + millis), millis));
     }
   }
 
@@ -96,13 +101,25 @@ public final class Locks {
     } while (lock.isHeldByCurrentThread());
   }
 
-  private static void useSemaphore(RedissonClient client, String name, int maxMillis)
+  private static void useSemaphore(String kind, RedissonClient client, String name, int maxMillis)
       throws InterruptedException {
     var semaphore = client.getSemaphore(name + "-" + ROUND.get());
     semaphore.trySetPermits(1);
     if (semaphore.tryAcquire(WAIT)) {
-      hold("RSemaphore", semaphore.getName(), maxMillis, Long.MAX_VALUE, 0);
+      hold(kind, semaphore.getName(), maxMillis, Long.MAX_VALUE, 0);
       semaphore.release();
+    }
+  }
+
+  private static void usePermit(RedissonClient client, String name, int maxMillis)
+      throws InterruptedException {
+    var semaphore = client.getPermitExpirableSemaphore(name + "-" + ROUND.get());
+    semaphore.trySetPermits(1);
+    long leaseEnd = System.nanoTime() + LEASE.toNanos();
+    String permit = semaphore.tryAcquire(WAIT.toMillis(), LEASE.toMillis(), MILLISECONDS);
+    if (permit != null) {
+      hold("RPermitExpirableSemaphore", semaphore.getName(), maxMillis, leaseEnd, 0);
+      semaphore.release(permit);
     }
   }
 

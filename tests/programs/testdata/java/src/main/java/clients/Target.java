@@ -1,8 +1,10 @@
 package clients;
 
 import java.util.List;
+import java.util.function.Consumer;
 import org.redisson.Redisson;
 import org.redisson.api.RedissonClient;
+import org.redisson.config.BaseConfig;
 import org.redisson.config.Config;
 
 /** The servers and keys that a program uses, as its command line gives them. */
@@ -25,18 +27,25 @@ record Target(String mode, int database, String prefix, List<String> addresses) 
 
   /** Connects Redisson with its default settings. */
   RedissonClient redisson() {
+    return redisson(servers -> {});
+  }
+
+  /** Connects Redisson, after configure has changed its settings. */
+  RedissonClient redisson(Consumer<BaseConfig<?>> configure) {
     var config = new Config();
     var urls = urls().toArray(String[]::new);
-    switch (mode) {
-      case "cluster" -> config.useClusterServers().addNodeAddress(urls);
-      case "sentinel" ->
-          config
-              .useSentinelServers()
-              .setMasterName(MASTER_NAME)
-              .setDatabase(database)
-              .addSentinelAddress(urls);
-      default -> config.useSingleServer().setAddress(urls[0]).setDatabase(database);
-    }
+    BaseConfig<?> servers =
+        switch (mode) {
+          case "cluster" -> config.useClusterServers().addNodeAddress(urls);
+          case "sentinel" ->
+              config
+                  .useSentinelServers()
+                  .setMasterName(MASTER_NAME)
+                  .setDatabase(database)
+                  .addSentinelAddress(urls);
+          default -> config.useSingleServer().setAddress(urls[0]).setDatabase(database);
+        };
+    configure.accept(servers);
     return Redisson.create(config);
   }
 }
