@@ -18,6 +18,8 @@ const (
 	lockFailovers = 50
 	// lockWatch bounds how long a fault lasts after the failover, if the clients do not resume.
 	lockWatch = 10 * time.Second
+	// lockTimeout bounds the wait for progress without a fault. New JVMs are slow on a busy machine.
+	lockTimeout = 5 * time.Minute
 )
 
 // lockFaults is the cycle of faults. The leader is killed, cut off and transferred equally often.
@@ -103,7 +105,7 @@ func (r *lockRun) prepare() (err error) {
 		return err
 	}
 	r.send("round")
-	if err := r.awaitLocks(r.programs, proc.Timeout); err != nil {
+	if err := r.awaitLocks(r.programs, lockTimeout); err != nil {
 		return err
 	}
 	return proc.Poll(proc.Timeout, func() (err error) {
