@@ -90,16 +90,16 @@ func (l *ledger) holdCounts() map[string]int {
 	return maps.Clone(l.held)
 }
 
-// drained reports whether every task that was sent is done.
-func (l *ledger) drained() bool {
+// outstanding returns the number of tasks that were sent and are not done.
+func (l *ledger) outstanding() (n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for t := range l.sent {
 		if l.done[t] == 0 {
-			return false
+			n++
 		}
 	}
-	return true
+	return n
 }
 
 // rows evaluates the reports.

@@ -94,8 +94,7 @@ func (r *lockRun) run(t LockTrial) (err error) {
 	if err := r.prepare(); err != nil {
 		return err
 	}
-	r.send("drain")
-	_ = proc.Poll(proc.Timeout, r.drained) // the table shows the tasks that are missing
+	r.drain()
 	return nil
 }
 
@@ -156,14 +155,26 @@ func (r *lockRun) awaitLocks(programs []lockProgram, limit time.Duration) error 
 	})
 }
 
-// drained returns nil if every task that was sent is done.
-func (r *lockRun) drained() error {
-	for _, p := range r.programs {
-		if !p.ledger.drained() {
-			return errors.New("tasks are outstanding")
+// drain stops the producers, and waits for as long as the consumers reduce the backlog.
+func (r *lockRun) drain() {
+	r.send("drain")
+	backlog := func() (n int) {
+		for _, p := range r.programs {
+			n += p.ledger.outstanding()
+		}
+		return n
+	}
+	for before := backlog(); before > 0; before = backlog() {
+		err := proc.Poll(proc.Timeout, func() error {
+			if backlog() == before {
+				return errors.New("no progress")
+			}
+			return nil
+		})
+		if err != nil {
+			return // the table shows the tasks that are missing
 		}
 	}
-	return nil
 }
 
 func (r *lockRun) send(command string) {

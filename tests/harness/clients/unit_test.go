@@ -90,8 +90,8 @@ func TestLedger(t *testing.T) {
 		if got := l.rows(nil, ""); !slices.Contains(got, tc.want) {
 			t.Errorf("%s: got %+v, want %+v", tc.name, got, tc.want)
 		}
-		if got, want := l.drained(), tc.want.Lost == 0; got != want {
-			t.Errorf("%s: drained is %v, want %v", tc.name, got, want)
+		if got, want := l.outstanding(), tc.want.Lost; got != want {
+			t.Errorf("%s: %d tasks are outstanding, want %d", tc.name, got, want)
 		}
 	}
 }
