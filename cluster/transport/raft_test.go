@@ -252,8 +252,11 @@ func TestRaftPoolAfterRestart(t *testing.T) {
 		b, n1, n2 := pair(t)
 		follow(t, n2)
 		trans := n1.Raft()
-		pool(t, trans)
-		pooled := countLinks(n1, func(l *link) bool { return true })
+		pooled := 0
+		for try := 0; pooled < 2 && try < 50; try++ { // the scheduler may run the senders one after the other
+			pool(t, trans)
+			pooled = countLinks(n1, func(l *link) bool { return true })
+		}
 		if pooled < 2 {
 			t.Fatalf("%d pooled connections: nothing to test", pooled)
 		}
