@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/lease"
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
@@ -62,7 +63,7 @@ func TestErrorsWithoutMajority(t *testing.T) {
 		"write on a stalled leader":       {stall, 0, writeRequest(setOfSize(1500), false), api.ErrUnknownOutcome, stalled, outcome},
 		"large write on a stalled leader": {stall, 0, writeRequest(setOfSize(2<<20), false), api.ErrNoLeader, stalled, outcome},
 		"expired key on a stalled leader": {stall, 0, expiredKeyRequest, api.ErrNoLeader, stalled, outcome},
-		"forwarded to a stalled leader":   {stall, 1, writeRequest(setOfSize(1500), true), api.ErrUnknownOutcome, stalled, outcome},
+		"forwarded to a stalled leader":   {stall, 1, writeRequest(setOfSize(1500), true), api.ErrUnknownOutcome, stalled, outcome + lease.MinLength},
 		"forwarded over a lossy link":     {lossy, 1, writeRequest(setOfSize(1500), true), api.ErrNoLeader, "no answer", 2 * outcome},
 		"write on an isolated leader":     {isolate(0), 0, writeRequest("SET k v", false), api.ErrUnknownOutcome, alone, outcome},
 		"read on an isolated leader":      {isolate(0), 0, readRequest, api.ErrNoLeader, alone, 2 * wait},
