@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!-- The Java programs of the tests. tests/tools/java.sh builds them into .build/java. -->
-<project xmlns="http://maven.apache.org/POM/4.0.0">
+<project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>raftkv</groupId>
   <artifactId>programs</artifactId>
