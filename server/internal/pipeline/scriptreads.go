@@ -11,7 +11,8 @@ import (
 // routed session reports the other keys with the reply. That is too late to track them, because an invalidation may have
 // overtaken the reply, so the client's node invalidates them at once.
 
-// maxReportedBytes limits the keys in a report. Without a report, the client's whole cache is flushed.
+// maxReportedBytes limits the keys that are kept for a report, including the declared ones. Without a report,
+// the client's whole cache is flushed.
 const maxReportedBytes = 16 << 10
 
 // reportHeader begins a reply that is followed by an array of keys. No command replies with a push.
@@ -26,22 +27,30 @@ type undeclaredReads struct {
 
 func newUndeclaredReads(decl *spec.Command, args [][]byte) *undeclaredReads {
 	positions, _ := spec.Keys(nil, decl, args)
-	r := &undeclaredReads{known: make(map[string]bool, len(positions))}
+	r := &undeclaredReads{known: make(map[string]bool)}
 	for _, p := range positions {
-		r.known[string(args[p.Pos])] = true
+		r.remember(args[p.Pos])
 	}
 	return r
 }
 
 func (r *undeclaredReads) add(key []byte) {
+	if r.remember(key) {
+		r.keys = append(r.keys, string(key))
+	}
+}
+
+// remember adds a key to known, and reports whether it is new and within the limit.
+func (r *undeclaredReads) remember(key []byte) bool {
 	const overhead = 16
 	if r.bytes > maxReportedBytes || r.known[string(key)] {
-		return
+		return false
 	}
-	if r.bytes += len(key) + overhead; r.bytes <= maxReportedBytes {
-		r.keys = append(r.keys, string(key))
-		r.known[string(key)] = true
+	if r.bytes += len(key) + overhead; r.bytes > maxReportedBytes {
+		return false
 	}
+	r.known[string(key)] = true
+	return true
 }
 
 // commands iterates over the item's data commands.
