@@ -50,6 +50,7 @@ var changes = []struct {
 	{ColdValuesOff, "lifts the limits of data tiering once no node has it"},
 	{Chains, "speeds up pipelines with blocking commands that find data"},
 	{ReservedMemory, "refuses the writes and scripts that could get a node killed for its memory, and lets hashes with field TTLs go cold"},
+	{Redis810, "enables the commands and corrections of Redis 8.10"},
 }
 
 // Changes lists what a cluster gains by rising from one version to another.

@@ -199,3 +199,11 @@ const Chains = 15
 // ReservedMemory is the version from which a logged command reserves the memory for what it parses, for what it keeps
 // outside the keyspace, and for the values that it may bring back from disk.
 const ReservedMemory = 15
+
+// Redis 8.10's behavior in version 15.
+const (
+	Redis810  = 15 // the core commands and options that Redis 8.10 adds
+	Fixes810  = 15 // the results of core, JSON and probabilistic commands that Redis 8.10 corrects
+	Series810 = 15 // the new and corrected time series commands, and a time of its own for each sample with *
+	Search810 = 15 // the new languages and checks in the definition of an index
+)
