@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/internal/failover"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
@@ -76,7 +77,8 @@ func testAbstainerDoesNotCampaign(t *testing.T) {
 	if bold.cfg.NodeID < shy.cfg.NodeID {
 		shy, bold = bold, shy
 	}
-	shy.candidacy.Abstain(replica.HasDiverged, true)
+	// The ranking reads the marker, not the candidacy, so the node must really be marked.
+	must(t, shy.divergence.Set(datadir.Divergence{Index: shy.state.Applied.Index.Load()}))
 	leader.stop(t)
 	if got := leaderOf(t, others); got != bold {
 		t.Errorf("%s leads, which asks for no votes", got.cfg.NodeID)
