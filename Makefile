@@ -142,7 +142,7 @@ bench: $(if $(BINARY),,build) ## compare speed and memory with Redis, Valkey, Kv
 	export PATH="$(CURDIR)/.build/etcd/usr/bin:$(CURDIR)/.build/twemproxy/usr/sbin:$$PATH" && $(call HARNESS,bench/run) \
 		-rounds $(or $(ROUNDS),0) -long $(or $(LONG),0) -only "$(ONLY)" -without "$(WITHOUT)" -data "$(DATA)" \
 		-json-module "$(abspath $(JSON_MODULE))" -bloom-module "$(abspath $(BLOOM_MODULE))" -series-module "$(abspath $(SERIES_MODULE))" \
-		$(BINARY:%=-raftkv %) -shapes "$(SHAPES)" -loads "$(LOADS)" -limit-mb $(or $(LIMIT_MB),0) -data-mb $(or $(DATA_MB),0) \
+		-raft-module "$(abspath $(RAFT_MODULE))" $(BINARY:%=-raftkv %) -shapes "$(SHAPES)" -loads "$(LOADS)" -limit-mb $(or $(LIMIT_MB),0) -data-mb $(or $(DATA_MB),0) \
 		-keys $(or $(KEYS),0) -size $(or $(SIZE),0) -baseline "$(BASELINE)" -flags "$(FLAGS)" $(if $(QUICK),-quick) -slow .build/raftkv-slowdisk
 instructions: build ## count instructions per request, compared with BASELINE=FILE if given
 	@$(call HARNESS,bench/instructions) -baseline "$(BASELINE)" $(if $(TIERING),-tiering) \

@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package bench compares the performance of RaftKV with Redis, Valkey, Kvrocks and etcd. The systems run as
+// Package bench compares the performance of RaftKV with Redis, RedisRaft, Valkey, Kvrocks and etcd. The systems run as
 // real processes on loopback and are measured in interleaved rounds, so each ratio compares
 // back-to-back measurements.
 //
@@ -36,6 +36,7 @@ type Options struct {
 	// JSONModule and BloomModule are the paths of valkey-json and RedisBloom for the part "documents", or empty.
 	JSONModule, BloomModule string
 	SeriesModule            string // the same for RedisTimeSeries and the part "timeseries"
+	RaftModule              string // the same for RedisRaft and the part "redisraft"
 	// Without names systems to leave out.
 	Without []string
 	Rounds  int // 0 selects each part's default
@@ -54,6 +55,7 @@ type part struct {
 // parts lists the parts in execution order.
 var parts = []part{
 	{"throughput", "requests per second, compared with Redis, Redis with replicas and etcd", (*runner).throughput},
+	{"redisraft", "throughput, latency and CPU time, compared with RedisRaft", (*runner).redisRaft},
 	{"requests", "CPU per request, compared with Redis and a bare redcon server", (*runner).requests},
 	{"serial", "the leader's work that cannot run in parallel, compared with Redis 8.8's main thread", (*runner).serial},
 	{"deployed", "CPU per request without io_uring, also with TLS and at a follower, compared with Redis 8.8", (*runner).deployed},
@@ -99,7 +101,7 @@ type runner struct {
 // Default numbers of rounds.
 const (
 	defaultRounds = 3
-	defaultTurns  = 7 // for the parts "throughput", "requests", "serial", "deployed", "bulk", "stalls", "import", "distance", "multiplexed" and "search"
+	defaultTurns  = 7 // for the parts "throughput", "redisraft", "requests", "serial", "deployed", "bulk", "stalls", "import", "distance", "multiplexed" and "search"
 )
 
 // Run runs the selected parts. A failed part is recorded in the results and does not stop the
@@ -253,6 +255,9 @@ func (r *runner) start(ctx context.Context, name string, more startOptions) (pee
 	if _, err := peers.Find(peers.Program(name)); err != nil {
 		r.noteSkipped("%s: %v", name, err)
 		return nil, nil
+	}
+	if name == peers.RedisRaft {
+		return asServer(peers.StartRedisRaft(ctx, opts))
 	}
 	return asServer(peers.StartRedis(ctx, name, opts))
 }

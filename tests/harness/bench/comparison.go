@@ -18,7 +18,7 @@ const Baseline = "baseline"
 const Untiered = "untiered"
 
 // Systems lists the systems in the order of the tables' columns.
-var Systems = []string{peers.RaftKV, Baseline, Untiered, peers.RedisAlways, peers.RedisWait, peers.Redis8, peers.Valkey9, peers.Kvrocks, peers.Etcd, peers.Echo}
+var Systems = []string{peers.RaftKV, Baseline, Untiered, peers.RedisAlways, peers.RedisWait, peers.Redis8, peers.RedisRaft, peers.Valkey9, peers.Kvrocks, peers.Etcd, peers.Echo}
 
 // Comparison is one figure, measured on several systems in interleaved rounds.
 type Comparison struct {

@@ -44,7 +44,7 @@ func (r *runner) requests(ctx context.Context) error {
 				if err != nil {
 					return err
 				}
-				costs, err := chargeLoad(ctx, c.Server, closed, st.duration)
+				_, costs, err := chargeLoad(ctx, c.Server, closed, st.duration)
 				if err != nil {
 					return err
 				}
@@ -88,15 +88,14 @@ func feed(ctx context.Context, s peers.Server, commands iter.Seq[[]string]) erro
 	return s.Settled(ctx)
 }
 
-// chargeLoad runs a load, and returns each process's CPU time per request in µs, leader first. That
-// includes the snapshot or rewrite that the load leaves running.
-func chargeLoad(ctx context.Context, s peers.Server, closed load.Closed, duration time.Duration) (costs []float64, err error) {
+// chargeLoad runs a load, and returns its outcome and each process's CPU time per request in µs, leader first.
+// That includes the snapshot or rewrite that the load leaves running.
+func chargeLoad(ctx context.Context, s peers.Server, closed load.Closed, duration time.Duration) (out *load.Outcome, costs []float64, err error) {
 	pids, loop, err := warmUp(ctx, s, closed, duration)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer loop.Close()
-	var out *load.Outcome
 	used, err := usedBy(pids, func() (err error) {
 		if out, err = loop.Run(ctx, duration); err != nil {
 			return err
@@ -106,7 +105,7 @@ func chargeLoad(ctx context.Context, s peers.Server, closed load.Closed, duratio
 	for _, u := range used {
 		costs = append(costs, microseconds(u.CPU+u.Children)/float64(out.Requests))
 	}
-	return costs, err
+	return out, costs, err
 }
 
 // warmUp connects a load that will run for duration, and runs it briefly. pids starts with the leader.

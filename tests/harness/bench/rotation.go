@@ -28,6 +28,13 @@ type contender struct {
 	column string
 }
 
+// A cluster is a system whose processes elect a leader.
+type cluster interface {
+	Size() int
+	Leader(ctx context.Context) (int, error)
+	Steady(ctx context.Context) error
+}
+
 // able returns the contenders to which a shape applies.
 func able(all []contender, to shape) []contender {
 	return slices.DeleteFunc(slices.Clone(all), func(c contender) bool { return !to.appliesTo(c.column) })
@@ -102,7 +109,7 @@ func (st *rotation) activate(ctx context.Context, s peers.Server) error {
 	}
 	s.SignalAll(syscall.SIGCONT)
 	st.running = s
-	if c, ok := s.(*peers.Raft); ok {
+	if c, ok := s.(cluster); ok {
 		return c.Steady(ctx)
 	}
 	return nil
@@ -146,7 +153,7 @@ func (st *rotation) turn(ctx context.Context, c contender, measure func() error)
 // leaderFirst returns a system's PIDs, starting with the process that clients connect to.
 func leaderFirst(ctx context.Context, s peers.Server) ([]int, error) {
 	pids := s.PIDs()
-	c, ok := s.(*peers.Raft)
+	c, ok := s.(cluster)
 	if !ok {
 		return pids, nil
 	}

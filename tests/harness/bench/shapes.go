@@ -75,6 +75,7 @@ const defaultValueSize = 64
 
 var (
 	loneSET       = shape{"SET", 1, 1, defaultValueSize}
+	loneGET       = shape{"GET", 1, 1, defaultValueSize}
 	manySETs      = shape{"SET", 50, 1, defaultValueSize}
 	pipelinedSETs = shape{"SET", 50, 16, defaultValueSize}
 	largeSETs     = shape{"SET", 50, 1, 4 << 10}

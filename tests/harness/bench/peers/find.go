@@ -26,7 +26,7 @@ var sources = map[string]struct {
 }
 
 // unpacked lists the servers that make deps puts under .build.
-var unpacked = map[string]*realredis.Reference{Redis8: realredis.Redis8, Valkey9: realredis.Valkey9}
+var unpacked = map[string]*realredis.Reference{Redis8: realredis.Redis8, Valkey9: realredis.Valkey9, RedisRaft: realredis.Redis72}
 
 // Program returns the name under which Find knows the binary of a Redis or Valkey system.
 func Program(system string) string {

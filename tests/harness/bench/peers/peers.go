@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package peers runs the benchmarked systems as local processes: a RaftKV cluster, Redis with and
-// without replicas, Valkey, Kvrocks, an etcd cluster, and a bare redcon echo server. It starts, kills and
+// without replicas, RedisRaft, Valkey, Kvrocks, an etcd cluster, and a bare redcon echo server. It starts, kills and
 // restarts them, and measures their CPU, memory and disk usage. It does not
 // generate load.
 package peers
@@ -31,6 +31,7 @@ const (
 	RedisWait     = "redis wait" // appendfsync always, with two replicas that clients WAIT for
 	Redis8        = "redis 8.8"  // appendfsync always
 	Valkey9       = "valkey 9.1" // appendfsync always
+	RedisRaft     = "redisraft"
 	Kvrocks       = "kvrocks"
 	Etcd          = "etcd"
 	Echo          = "echo"
@@ -157,13 +158,19 @@ func (p *processes) Settled(context.Context) error { return nil }
 // awaitPersisted waits until INFO shows no persistence work at addrs. Redis and RaftKV use the same
 // fields.
 func (p *processes) awaitPersisted(ctx context.Context, addrs []string) error {
+	busy := []string{"aof_rewrite_in_progress:1", "aof_rewrite_scheduled:1", "rdb_bgsave_in_progress:1", "loading:1"}
+	return p.awaitInfoWithout(ctx, addrs, "persistence", busy)
+}
+
+// awaitInfoWithout waits until a section of INFO has none of the given lines at addrs.
+func (p *processes) awaitInfoWithout(ctx context.Context, addrs []string, section string, lines []string) error {
 	return p.await(ctx, commandTimeout, func() error {
 		for _, addr := range addrs {
-			info, err := p.do(ctx, addr, "INFO", "persistence").Text()
+			info, err := p.do(ctx, addr, "INFO", section).Text()
 			if err != nil {
 				return err
 			}
-			for _, busy := range []string{"aof_rewrite_in_progress:1", "aof_rewrite_scheduled:1", "rdb_bgsave_in_progress:1", "loading:1"} {
+			for _, busy := range lines {
 				if strings.Contains(info, busy) {
 					time.Sleep(50 * time.Millisecond) // polling costs the servers CPU time, which may be measured
 					return errors.New(busy)

@@ -14,7 +14,7 @@ import (
 var names = map[string]string{
 	peers.RaftKV: "RaftKV", bench.Baseline: "baseline", peers.RedisAlways: "Redis 7.0", peers.RedisWait: "Redis with WAIT 2",
 	peers.Redis8: "Redis 8.8", peers.Valkey9: "Valkey 9.1", peers.Kvrocks: "Kvrocks", peers.Etcd: "etcd", peers.Echo: "bare redcon",
-	bench.Untiered: "without tiering",
+	bench.Untiered: "without tiering", peers.RedisRaft: "RedisRaft",
 }
 
 const legend = "Medians of the rounds, except for CPU per request, which is a mean; in parentheses, the lowest and the highest round. " +
