@@ -90,6 +90,11 @@ func (s *Selector) ReadsAll() bool {
 	return s.AllKeys || slices.ContainsFunc(s.Keys, func(p KeyPattern) bool { return p.Text == "*" && p.May&Reading != 0 })
 }
 
+// CanRead reports whether any selector allows reading key.
+func (r *Permissions) CanRead(key []byte) bool {
+	return r == nil || slices.ContainsFunc(r.Selectors, func(s Selector) bool { return s.AllKeys || s.allowsKey(key, Reading) })
+}
+
 // requiredAccess returns the access that a key's flags require. A command that only checks
 // whether the key exists needs none.
 func requiredAccess(f spec.KeyFlags) (need Access) {

@@ -3,6 +3,7 @@ package session
 import (
 	"bytes"
 
+	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
 	"github.com/raftkv/raftkv/server/users"
@@ -64,6 +65,18 @@ func (s *Session) mayStay() bool {
 		}
 	}
 	return true
+}
+
+// noPermissions allows nothing.
+var noPermissions = new(permission.Permissions)
+
+// Permissions implements tracking.Conn. It follows the current users even while the client is idle, and is safe for
+// concurrent use.
+func (s *Session) Permissions() *permission.Permissions {
+	if a, loggedIn := s.Latest(); loggedIn && !s.IsGuest() {
+		return a.Permissions()
+	}
+	return noPermissions
 }
 
 // recheckMessages follows a command that has made the client receive messages. EnforceUsers may have run between

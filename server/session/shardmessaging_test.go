@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
 	"github.com/raftkv/raftkv/server/internal/tracking"
@@ -15,12 +16,13 @@ import (
 // pushRecorder is a RESP3 connection.
 type pushRecorder struct{ strings.Builder }
 
-func (r *pushRecorder) Push(message []byte) { r.Write(message) }
-func (*pushRecorder) ID() int64             { return 1 }
-func (*pushRecorder) AwaitPushes()          {}
-func (*pushRecorder) PushProto() int        { return 3 }
-func (*pushRecorder) Subscribed() bool      { return false }
-func (*pushRecorder) FollowReply()          {}
+func (r *pushRecorder) Push(message []byte)                { r.Write(message) }
+func (*pushRecorder) ID() int64                            { return 1 }
+func (*pushRecorder) AwaitPushes()                         {}
+func (*pushRecorder) PushProto() int                       { return 3 }
+func (*pushRecorder) Permissions() *permission.Permissions { return nil }
+func (*pushRecorder) Subscribed() bool                     { return false }
+func (*pushRecorder) FollowReply()                         {}
 
 func TestNotifyOfMoves(t *testing.T) {
 	move := shard.Move{Slots: shard.Range{First: 12000, Last: 12255}, Target: "g2", Epoch: 1} // has foo, but not bar

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/raftkv/raftkv/fsm/permission"
 )
 
 // prefix is a broadcast-mode key prefix and its subscribers.
@@ -95,21 +97,48 @@ func (t *Table) broadcast() {
 	t.prefixes.clearPending()
 }
 
+// broadcastKeys sends each subscriber of p the changed keys that its user may read. The caller holds mu.
 func (t *Table) broadcastKeys(p *prefix) {
-	all := &payload{keys: slices.Sorted(maps.Keys(p.keys))}
-	own := make(map[int64]int) // number of changed keys per client
-	for _, by := range p.keys {
-		own[by]++
-	}
+	keys := slices.Sorted(maps.Keys(p.keys))
+	byUser := make(map[*permission.Permissions]readable)
 	for c := range p.clients {
-		switch n := own[c.id]; {
-		case n == len(all.keys) && !c.mode.NoLoop && c.repliesTo(c.id):
-			c.sendAfter(lastPosition, all) // Redis also broadcasts at the end of a pipeline
+		permissions := c.conn.Permissions()
+		r, ok := byUser[permissions]
+		if !ok {
+			r = p.readableBy(permissions, keys)
+			byUser[permissions] = r
+		}
+		switch n := r.own[c.id]; {
+		case len(r.keys) < len(keys) && permissions != c.permissions:
+			// The client may have cached a withheld key while it could still read it.
+			c.permissions = permissions
+			t.send(c, &payload{all: true})
+		case len(r.keys) == 0:
+		case n == len(r.keys) && !c.mode.NoLoop && c.repliesTo(c.id):
+			c.sendAfter(lastPosition, r.payload) // Redis also broadcasts at the end of a pipeline
 		case n == 0 || !c.mode.NoLoop:
-			t.send(c, all)
-		case n < len(all.keys):
-			others := slices.DeleteFunc(slices.Clone(all.keys), func(key string) bool { return p.keys[key] == c.id })
+			t.send(c, r.payload)
+		case n < len(r.keys):
+			others := slices.DeleteFunc(slices.Clone(r.keys), func(key string) bool { return p.keys[key] == c.id })
 			t.send(c, &payload{keys: others})
 		}
 	}
+}
+
+// readable holds the changed keys of a prefix that one user may read.
+type readable struct {
+	*payload
+	own map[int64]int // number of those keys that each client changed
+}
+
+// readableBy selects from keys, which are the pending keys of p in order.
+func (p *prefix) readableBy(permissions *permission.Permissions, keys []string) readable {
+	if permissions != nil {
+		keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !permissions.CanRead([]byte(key)) })
+	}
+	r := readable{&payload{keys: keys}, make(map[int64]int)}
+	for _, key := range keys {
+		r.own[p.keys[key]]++
+	}
+	return r
 }

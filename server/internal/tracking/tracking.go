@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/permission"
 )
 
 // Conn is a client connection. It must be safe for concurrent use.
@@ -25,6 +26,8 @@ type Conn interface {
 	PushProto() int
 	// Subscribed reports whether the client is in pub/sub mode and so accepts messages in RESP2.
 	Subscribed() bool
+	// Permissions returns the current permissions of the client's user, or nil if the user is unrestricted.
+	Permissions() *permission.Permissions
 }
 
 // Options holds the dependencies of a Table.
@@ -75,6 +78,8 @@ type Client struct {
 	on             bool
 	mode           Mode
 	redirectBroken bool // the redirect target has disconnected
+	// permissions are those under which a broadcast client has filled its cache.
+	permissions *permission.Permissions
 
 	batch batch // reset by End
 }
@@ -138,6 +143,9 @@ func (t *Table) Enable(c *Client, conn Conn, mode Mode) *Client {
 		t.start()
 	}
 	if mode.Broadcast {
+		if !c.on {
+			c.permissions = conn.Permissions()
+		}
 		if len(mode.Prefixes) == 0 {
 			mode.Prefixes = []string{""}
 		}

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/permission"
 )
 
 // conn records pushed messages.
@@ -15,6 +16,8 @@ type conn struct {
 	id  int64
 	got []string
 }
+
+func (c *conn) Permissions() *permission.Permissions { return nil }
 
 func (c *conn) ID() int64        { return c.id }
 func (c *conn) PushProto() int   { return 3 }
