@@ -138,6 +138,7 @@ func (c *client) expectDisconnect() {
 }
 
 func TestClientReply(t *testing.T) {
+	const subscribed = "*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n"
 	queued := func(n int) string { return "+OK\r\n" + strings.Repeat("+QUEUED\r\n", n) }
 	for _, tt := range []struct {
 		name, want string
@@ -158,6 +159,19 @@ func TestClientReply(t *testing.T) {
 			[]string{"MULTI", "CLIENT REPLY OFF", "INCR k", "CLIENT REPLY ON", "INCR k", "EXEC", "PING"}},
 		{"skip the command after a transaction", queued(3) + "*3\r\n:1\r\n+PONG\r\n$1\r\nb\r\n",
 			[]string{"MULTI", "CLIENT REPLY SKIP", "INCR k", "PING", "EXEC", "ECHO a", "ECHO b"}},
+		{"on is queued while off", "+OK\r\n:2\r\n+PONG\r\n",
+			[]string{"CLIENT REPLY OFF", "MULTI", "INCR k", "CLIENT REPLY ON", "INCR k", "EXEC", "PING"}},
+		{"a transaction while off", "+OK\r\n", []string{"CLIENT REPLY OFF", "MULTI", "INCR k", "PING", "EXEC", "CLIENT REPLY ON"}},
+		{"an aborted transaction while off", "+OK\r\n",
+			[]string{"CLIENT REPLY OFF", "WATCH k", "INCR k", "MULTI", "CLIENT REPLY ON", "EXEC", "PING", "CLIENT REPLY ON"}},
+		{"on does not cancel a queued skip", queued(2) + "*2\r\n+OK\r\n$1\r\nb\r\n",
+			[]string{"MULTI", "CLIENT REPLY SKIP", "CLIENT REPLY ON", "EXEC", "ECHO a", "ECHO b"}},
+		{"off and on do not cancel a queued skip", queued(3) + "*3\r\n+OK\r\n$1\r\nb\r\n",
+			[]string{"MULTI", "CLIENT REPLY SKIP", "CLIENT REPLY OFF", "CLIENT REPLY ON", "EXEC", "ECHO a", "ECHO b"}},
+		{"subscribe after a queued off", queued(3) + "*3\r\n" + subscribed + "+RESET\r\n",
+			[]string{"MULTI", "CLIENT REPLY OFF", "SUBSCRIBE c", "PING", "EXEC", "PING", "RESET"}},
+		{"subscribe is queued while off", subscribed + "+RESET\r\n",
+			[]string{"CLIENT REPLY OFF", "MULTI", "SUBSCRIBE c", "EXEC", "PING", "RESET"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) { newTestServer(t).dial().roundTrip(inline(tt.in...), tt.want) })
 	}

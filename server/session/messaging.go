@@ -122,7 +122,7 @@ func (s *Session) PushBeforeReply(w *resp.Writer) {
 }
 
 // ForceReply sends the current reply even after CLIENT REPLY OFF, as Redis does for SUBSCRIBE.
-func (s *Session) ForceReply() { s.forceReply = !s.executing }
+func (s *Session) ForceReply() { s.forceReply = true }
 
 // bufferNotifications moves pending keyspace notifications into the output, so that, as in Redis,
 // they precede the replies to later commands.

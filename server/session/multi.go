@@ -68,7 +68,8 @@ func (s *Session) Exec() error {
 	}
 	t.ExecArgs = s.args
 	t.SetWatches(watches)
-	if err := s.batch.AddTransaction(t, s.replyMode != ReplyOn); err != nil {
+	s.execReplies = execReplies{silent: s.replyMode != ReplyOn}
+	if err := s.batch.AddTransaction(t, s.execReplies.silent); err != nil {
 		return err
 	}
 	s.consumeSkip()
@@ -259,7 +260,11 @@ func (c *queuedCommand) Run(q *pipeline.Queued, w *resp.Writer) (silent bool) {
 		w.Truncate(mark)
 		s.batch.WriteElementError(w, s.WireError(err, nil))
 	}
-	return s.replyMode == ReplyOff
+	if s.execReplies.silent && !s.forceReply {
+		w.Truncate(mark)
+	}
+	s.forceReply = false
+	return s.execReplies.silent
 }
 
 // inline runs the command while the transaction is applied. The result runs on the session's goroutine.

@@ -86,6 +86,7 @@ func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
 	b.separateLargeReplies(&item{txn: t}, t.Writes)
 	b.scriptReads, b.order.sendsScript = b.scriptReads || scriptReads, b.order.sendsScript || t.scripts
 	b.writes = b.writes || t.Writes
+	t.silent = silent
 	b.push(item{txn: t, db: t.db, silent: silent}, t.dataCount, reserved)
 	return nil
 }

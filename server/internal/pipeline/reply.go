@@ -95,7 +95,7 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 			b.cfg.Buffers.EndRead(turn, b.Out)
 			b.readErr = nil
 		}
-		if it.silent {
+		if it.silent && (it.txn == nil || !it.txn.filtered) {
 			w.Truncate(b.mark)
 		} else if it.reports && b.Route.Port().Routed && w.Mark() > b.mark && w.Bytes()[b.mark] != router.RefusalPrefix {
 			it.reportReads(w, b.mark)

@@ -36,6 +36,8 @@ type Transaction struct {
 	denyOOM   bool // some data command may grow the keyspace
 	scripts   bool // some data command runs a script
 	inlined   bool // all session commands are Inline, so the next command may share the batch
+	silent    bool // the client's replies are off at EXEC
+	filtered  bool // writeReply has already left out the replies that are off
 	firstKey  []byte
 	watches   []api.Watch
 	small     smallStorage
@@ -66,8 +68,8 @@ type Queued struct {
 
 // A LocalCommand is a queued command that the session runs, rather than the state machine.
 type LocalCommand interface {
-	// Run runs the command and writes its reply or error to w. It reports whether the client's replies
-	// are off afterwards.
+	// Run runs the command and writes its reply or error to w, unless CLIENT REPLY suppresses it. It
+	// reports whether the client's replies are off afterwards.
 	Run(q *Queued, w *resp.Writer) (silent bool)
 	// NextAccount predicts the session's account after the command has run as account a.
 	NextAccount(q *Queued, a *users.Account) *users.Account
@@ -269,8 +271,10 @@ func (t *Transaction) writeReply(w *resp.Writer, dataReply []byte) {
 		}
 		elements = rest
 	}
-	w.Array(len(t.Queue))
-	silent := false
+	silent := t.silent
+	if t.filtered = true; !silent {
+		w.Array(len(t.Queue))
+	}
 	for i := range t.Queue {
 		mark := w.Mark()
 		switch q := &t.Queue[i]; {
@@ -282,6 +286,7 @@ func (t *Transaction) writeReply(w *resp.Writer, dataReply []byte) {
 			q.inlineReply(w)
 		default:
 			silent = q.Local.Run(q, w)
+			continue
 		}
 		if silent {
 			w.Truncate(mark)
