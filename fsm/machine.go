@@ -61,7 +61,8 @@ type Machine struct {
 	group   local.Group
 
 	// Node-local state.
-	cache      *memo.Cache // belongs to keys; has its own lock
+	cache      *memo.Cache      // belongs to keys; has its own lock
+	unlogged   luahost.Unlogged // has its own lock
 	observers  observer.Set
 	changes    changes.Writer
 	captures   Captures            // may be nil

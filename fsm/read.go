@@ -368,9 +368,9 @@ func (r *reader) runScript(c *dispatch.Command, cmd *entry.Command) error {
 		Scope: r.guard.ScriptScope(c, cmd.Args), Limits: scriptLimits(r.state.system), Table: r.m.commands, Timer: r.m.timer,
 	}
 	call.Limits.Meter = &r.memory
-	r.scripts.Cache.Registry = r.state.scripts
+	r.scripts.Cache.Registry, r.scripts.Unlogged = r.state.scripts, &r.m.unlogged
 	err := c.CheckMemory(&r.view, r.w, r.scripts.Read(&call, r, r.w))
-	r.scripts.Cache.Registry = script.Registry{}
+	r.scripts.Cache.Registry, r.scripts.Unlogged = script.Registry{}, nil // the next user of r may be another Machine
 	r.breaker.Observe(err)
 	r.View(call.DB) // the script may have selected another database
 	return err

@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -64,4 +65,41 @@ func TestReadAtALevelMayWait(t *testing.T) {
 	s.blocks(c, "RAFT.READ LOCAL XREAD BLOCK 0 STREAMS s 0\r\n")
 	s.dial().roundTrip("XADD s 1-0 f v\r\n", "$3\r\n1-0\r\n")
 	c.roundTrip("", "*1\r\n*2\r\n$1\r\ns\r\n*1\r\n*2\r\n$3\r\n1-0\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n")
+}
+
+// A follower that runs EVAL_RO by itself cannot add the script to the replicated cache.
+func TestFollowerRemembersTheScriptsThatItReads(t *testing.T) {
+	const (
+		eval, bySHA = `EVAL_RO "return 1" 0`, "EVALSHA_RO e0e1f9fabfc9d4800c877a703b823ac0578ff8db 0"
+		ok, one     = "+OK\r\n", ":1\r\n"
+		noScript    = "-NOSCRIPT No matching script. Please use EVAL.\r\n"
+	)
+	for _, tt := range []struct {
+		name, mode string
+	}{
+		{"local", "RAFT.LEVEL LOCAL"},
+		{"bounded", "RAFT.LEVEL BOUNDED 1000"},
+		{"linearizable", "READONLY"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			s := newTestServer(t)
+			lead := func(self bool) {
+				s.fake.set(func(f *fake) {
+					if f.leader, f.self = node2, self; self {
+						f.leader = node1
+					}
+				})
+			}
+			lead(false)
+			c, other := s.dial(), s.dial()
+			c.roundTrip(inline(tt.mode, bySHA), ok+noScript)
+			c.roundTrip(inline(eval, bySHA), one+one)
+			other.roundTrip(inline(tt.mode, strings.ToUpper(bySHA)), ok+one)
+
+			lead(true)
+			c.roundTrip(inline("SET k v", bySHA), ok+one)
+			c.roundTrip(inline("MULTI", "SET k v", bySHA, "EXEC"), ok+"+QUEUED\r\n+QUEUED\r\n*2\r\n"+ok+noScript) // all replicas run it
+			c.roundTrip(inline("SCRIPT FLUSH", bySHA), ok+noScript)
+		})
+	}
 }

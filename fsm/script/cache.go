@@ -95,6 +95,7 @@ func (s *Script) memory() int64 { return int64(s.cost() + s.codeBytes) }
 type Registry struct {
 	byName, byText *index
 	count          int
+	flushes        uint64 // see Flushes
 	Libraries      Libraries
 }
 
@@ -290,7 +291,7 @@ func (k *Cache) drop(s *Script) {
 
 // Flush removes all scripts.
 func (k *Cache) Flush() {
-	*k = Cache{Registry: Registry{Libraries: k.Libraries}, evicted: k.evicted, lastTime: k.lastTime}
+	*k = Cache{Registry: Registry{Libraries: k.Libraries, flushes: k.flushes + 1}, evicted: k.evicted, lastTime: k.lastTime}
 }
 
 // NextTime returns the result of TIME for the next script, in microseconds, given the entry's time.
@@ -309,6 +310,9 @@ func (k *Cache) LastTime() int64 { return k.lastTime }
 
 // Len returns the number of cached scripts.
 func (k Registry) Len() int { return k.count }
+
+// Flushes returns how often this node has flushed the cache since it loaded its state. It is not replicated.
+func (k Registry) Flushes() uint64 { return k.flushes }
 
 // Bytes returns the accounted size of the cached scripts.
 func (k *Cache) Bytes() int { return k.evictableBytes + k.pinnedBytes }

@@ -7,7 +7,9 @@ type Context struct {
 	Host   Host
 	Runner *Runner
 	Cache  *Cache
-	Limits Limits
+	// Unlogged is nil unless the command runs outside the log.
+	Unlogged Unlogged
+	Limits   Limits
 	// Index is the index of the log entry.
 	Index uint64
 	// ReadOnly is set if the command runs as a read. It must then not modify anything, including
@@ -22,6 +24,16 @@ type Context struct {
 	ClusterVersion uint64
 }
 
+// Unlogged holds the sources of the scripts that reads on this node have run and that the replicated cache lacks. A
+// follower cannot add to that cache, but a client expects EVALSHA_RO to work after EVAL_RO. The contents differ between
+// nodes, so no log entry may use them. k is the state of the cache that the read sees.
+type Unlogged interface {
+	// Add keeps the source of s at most until the next SCRIPT FLUSH.
+	Add(k Registry, s *Script)
+	// Find returns the source with the given SHA-1.
+	Find(k Registry, name []byte) (text []byte, ok bool)
+}
+
 // Eval runs the script whose source is call.Script.
 func (c *Context) Eval(call Call, w *resp.Writer) error {
 	text := call.Script
@@ -33,7 +45,9 @@ func (c *Context) Eval(call Call, w *resp.Writer) error {
 	switch {
 	case err != nil:
 	case c.ReadOnly && s == nil:
-		s, err = c.Runner.localScript(text, c.Limits.Meter)
+		if s, err = c.Runner.localScript(text, c.Limits.Meter); err == nil && c.Unlogged != nil {
+			c.Unlogged.Add(c.Cache.Registry, s)
+		}
 	case !c.ReadOnly:
 		s, err = c.Cache.Add(text, c.Index, c.Limits.Meter)
 	}
@@ -65,6 +79,12 @@ const ErrNoScript resp.Error = "NOSCRIPT No matching script. Please use EVAL."
 // EvalSHA runs the script whose SHA-1 is call.Script.
 func (c *Context) EvalSHA(call Call, w *resp.Writer) error {
 	s := c.Cache.Find(call.Script)
+	if s == nil && c.Unlogged != nil {
+		if text, ok := c.Unlogged.Find(c.Cache.Registry, call.Script); ok {
+			call.Script = text
+			return c.Eval(call, w)
+		}
+	}
 	if s == nil {
 		return ErrNoScript
 	}

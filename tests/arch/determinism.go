@@ -19,7 +19,7 @@ var exempt = []struct{ dir, name string }{
 	{"fsm", "sync"},                           // for the pool of readers
 	{"fsm", "sync/atomic"},                    // for the status
 	{"fsm/internal/machine/dispatch", "sync"}, // for a constant that is built once
-	{"fsm/internal/machine/luahost", "sync"},  // likewise
+	{"fsm/internal/machine/luahost", "sync"},  // likewise, and for Unlogged, which only reads use
 	{"fsm/internal/machine/readlock", "sync"}, // the Machine's lock
 	{"fsm/internal/machine/readlock", "sync/atomic"},
 	{"fsm/internal/machine/pressure", "sync"}, // open snapshots are not replicated

@@ -37,7 +37,11 @@ func isScriptRead(decl *spec.Command) bool {
 // replica, than to end the batch.
 func (b *Batch) isQuickScript(decl *spec.Command, args [][]byte) bool {
 	const maxMicros = 1000
-	return decl.Prefix == nil && b.cfg.scriptCosts.estimate(args) <= maxMicros && b.cfg.Machine.Version() >= feature.AtomicLimits
+	quick := decl.Prefix == nil && b.cfg.scriptCosts.estimate(args) <= maxMicros && b.cfg.Machine.Version() >= feature.AtomicLimits
+	if quick && decl.Runs == spec.BySHA { // the script may be known only to this node's reads
+		_, quick = b.cfg.Machine.ScriptText(args[1])
+	}
+	return quick
 }
 
 // needsUserName reports whether the log entry must include the name of the command's user. This is

@@ -19,9 +19,10 @@ import (
 
 // Engine runs scripting commands, one at a time.
 type Engine struct {
-	Cache  *script.Cache
-	Runner script.Runner
-	host   host
+	Cache    *script.Cache
+	Unlogged script.Unlogged // used only by Read; may be nil
+	Runner   script.Runner
+	host     host
 }
 
 // Call is one call of a scripting command.
@@ -72,7 +73,7 @@ func (e *Engine) Read(c *Call, v Viewer, w *resp.Writer) error {
 	h := &e.host
 	h.begin(c)
 	h.viewer = v
-	return e.run(&script.Context{ReadOnly: true}, w)
+	return e.run(&script.Context{ReadOnly: true, Unlogged: e.Unlogged}, w)
 }
 
 // Apply runs a scripting command in a log entry. Unless the command is a read, it must be inside a unit.
