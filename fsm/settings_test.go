@@ -38,7 +38,7 @@ func TestSettingsAreLimits(t *testing.T) {
 		if strings.HasPrefix(s.Name, "ts-") { // see TestSeriesSettings
 			continue
 		}
-		next, err := base.Apply(system.SettingsSet(system.Value{Name: s.Name, N: 77}).Args)
+		next, err := base.Apply(system.SettingsSet(system.Value{Name: s.Name, N: min(77, s.Max)}).Args)
 		if err != nil {
 			t.Fatal(s.Name, err)
 		}

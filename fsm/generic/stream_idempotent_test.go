@@ -90,6 +90,22 @@ func TestRetentionSettingsApplyToNewStreams(t *testing.T) {
 	r.want("XINFO STREAM old", "*20 ") // no further fields
 }
 
+// The fields and their order were recorded from Redis 8.8.
+func TestStreamInfoWithAllFields(t *testing.T) {
+	const unused = "$13 idmp-duration :100 $12 idmp-maxsize :100 $12 pids-tracked :0 $12 iids-tracked :0 $10 iids-added :0 $15 iids-duplicates :0 "
+	r := newStreamRig(t, feature.Fixes810)
+	r.want("XADD s 1-0 f v", "1-0")
+	r.want("XGROUP CREATE s g 0", "+OK")
+	r.want("XINFO STREAM s", "*20 ")
+	r.want("XINFO STREAM s FULL", "*14 $4 name $1 g ")
+	r.space.Configure(overrides.Settings{"stream-info-all-fields": 1})
+	r.want("XINFO STREAM s", "*32 ")
+	r.want("XINFO STREAM s", "1-0 "+unused+"$6 groups ")
+	r.want("XINFO STREAM s FULL", "1-0 "+unused+"$7 entries ")
+	r.want("XINFO STREAM s FULL", "*16 $4 name $1 g ")
+	r.want("XINFO STREAM s FULL", "pel-count :0 $12 nacked-count :0 $7 pending ")
+}
+
 // TestStreamRefsAreGated checks that entries of older cluster versions keep their meaning.
 func TestStreamRefsAreGated(t *testing.T) {
 	current := newStreamRig(t, feature.StreamRefs)

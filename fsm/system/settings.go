@@ -118,6 +118,7 @@ var settings = [...]Setting{
 	{Name: "set-max-listpack-value", Default: 64, Max: math.MaxInt64, Bytes: true}, // since Redis 7.2
 	{Name: "stream-idmp-duration", Default: 100, Min: 1, Max: 86400, From: feature.StreamRefs},
 	{Name: "stream-idmp-maxsize", Default: 100, Min: 1, Max: 10000, From: feature.StreamRefs},
+	{Name: "stream-info-all-fields", Max: 1, Choices: []string{"no", "yes"}, From: feature.Fixes810},
 	{Name: "stream-node-max-bytes", Default: 4096, Max: math.MaxInt64, Bytes: true},
 	{Name: "stream-node-max-entries", Default: 100, Max: math.MaxInt64},
 	{Name: TransactionMaxSteps, Default: defaultTransactionSteps, Min: 1, Max: 100_000_000_000, From: feature.AtomicLimits},

@@ -253,14 +253,19 @@ func cmdXIdmpRecord(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 
 // writeIdempotency writes the idempotencyFields map entries of XINFO STREAM.
 func writeIdempotency(v *keyspace.View, w *resp.Writer, m *Idempotency) {
-	iids := 0
-	m.EachProducer(v.Wall(), func(p Producer) {
-		v.Spend(3*command.RankSteps + p.Expired*command.VisitSteps)
-		iids += p.Len
-	})
+	producers, iids := 0, 0
+	if m == nil { // the stream has never used the feature
+		m = &Idempotency{Retention: DefaultRetention}
+	} else {
+		producers = m.Producers(v.Wall())
+		m.EachProducer(v.Wall(), func(p Producer) {
+			v.Spend(3*command.RankSteps + p.Expired*command.VisitSteps)
+			iids += p.Len
+		})
+	}
 	writeNamedInt(w, "idmp-duration", int64(m.Seconds))
 	writeNamedInt(w, "idmp-maxsize", int64(m.Size))
-	writeNamedInt(w, "pids-tracked", int64(m.Producers(v.Wall())))
+	writeNamedInt(w, "pids-tracked", int64(producers))
 	writeNamedInt(w, "iids-tracked", int64(iids))
 	writeNamedInt(w, "iids-added", int64(m.Added))
 	writeNamedInt(w, "iids-duplicates", int64(m.Duplicates))

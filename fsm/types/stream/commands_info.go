@@ -175,9 +175,12 @@ func cmdXInfoStream(v *keyspace.View, args command.Args, w *resp.Writer) error {
 // from the value in Redis, which depends on the shape of its radix tree.
 //
 // The fields of Redis 8.6 and 8.8 appear only once their feature has been used, because older
-// releases of go-redis fail on a field that they do not know.
+// releases of go-redis fail on a field that they do not know. The setting stream-info-all-fields
+// makes them always appear.
 func writeStreamHead(v *keyspace.View, w *resp.Writer, s *Stream, further int) {
-	if s.Idempotency() != nil {
+	m := s.Idempotency()
+	showsIdempotency := m != nil || configAt(v).allFields
+	if showsIdempotency {
 		further += idempotencyFields
 	}
 	w.Map(7 + further)
@@ -188,7 +191,7 @@ func writeStreamHead(v *keyspace.View, w *resp.Writer, s *Stream, further int) {
 	writeNamedID(w, "max-deleted-entry-id", s.MaxDeleted())
 	writeNamedInt(w, "entries-added", int64(s.Added()))
 	writeNamedID(w, "recorded-first-entry-id", s.First())
-	if m := s.Idempotency(); m != nil {
+	if showsIdempotency {
 		writeIdempotency(v, w, m)
 	}
 }
@@ -245,7 +248,8 @@ func (g fullGroup) limit(n int) int {
 }
 
 func writeGroup(w *resp.Writer, s *Stream, name []byte, g fullGroup) {
-	if g.HasQueue() { // see writeStreamHead
+	showsNacked := g.HasQueue() || configAt(g.v).allFields // see writeStreamHead
+	if showsNacked {
 		w.Map(8)
 	} else {
 		w.Map(7)
@@ -254,7 +258,7 @@ func writeGroup(w *resp.Writer, s *Stream, name []byte, g fullGroup) {
 	w.Bulk(name)
 	writeProgress(g.v, w, s, g.Group)
 	writeNamedInt(w, "pel-count", int64(g.Pending()))
-	if g.HasQueue() {
+	if showsNacked {
 		writeNamedInt(w, "nacked-count", int64(g.Released()))
 	}
 	w.BulkString("pending")

@@ -37,12 +37,15 @@ type config struct {
 	node Limits
 	// retention is how long and how many idempotent IDs a new stream remembers.
 	retention Retention
+	// allFields makes XINFO STREAM show the fields of features that a stream has not used.
+	allFields bool
 }
 
 func configure(s keyspace.Settings) any {
 	return &config{
 		node:      Limits{Bytes: int(s.Setting("stream-node-max-bytes")), Entries: int(s.Setting("stream-node-max-entries"))},
 		retention: Retention{Seconds: int(s.Setting("stream-idmp-duration")), Size: int(s.Setting("stream-idmp-maxsize"))},
+		allFields: s.Setting("stream-info-all-fields") != 0,
 	}
 }
 
