@@ -33,6 +33,9 @@ func (s *slotState) isLeaving(key []byte) bool { return s.frozen && s.outgoing.c
 
 // withhold keeps a copy of an expiry in a frozen slot, in case the move is canceled. With parking, only the fields of
 // live hashes get here.
+//
+// If the move completes, the target reports the expiry instead. It cannot do so for a field that was removed here before
+// its hash was copied, as happens to a hash that was written just before the freeze. That "hexpired" notification is lost.
 func (t *Txn) withhold(key []byte, x expiry) {
 	s := t.space
 	var copies [][]byte

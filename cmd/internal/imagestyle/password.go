@@ -23,6 +23,10 @@ const requirepass = "requirepass"
 
 // settlePassword accounts for the password variables that the plan does not use. It enforces the first for which any
 // evidence points to an image that enforces it. Otherwise it names them all in d.Ignored. why is the reason for the style.
+//
+// Bitnami's and sameersbn's images enforce REDIS_PASSWORD, and the others ignore it. Many services have the variable only
+// because they share an env file with an application. Enforcing it always would lock out their clients, and ignoring it
+// always would open servers that had a password.
 func (d *Decision) settlePassword(why string) error {
 	if slices.ContainsFunc(d.Directives, func(given redisconf.Directive) bool { return given.Name == requirepass }) {
 		return nil
