@@ -45,7 +45,7 @@ func TestIndexDefinitions(t *testing.T) {
 		}
 	}
 	other := r.copy()
-	if err := other.Rebootstrap("another", nil); err != nil || other.Catalog().Get("i").Revision != r.m.Catalog().Get("i").Revision {
+	if err := other.Rebootstrap("another", nil); err != nil || other.Catalog().Get("i").Revision() != r.m.Catalog().Get("i").Revision() {
 		t.Errorf("a recovery changes the definitions: %v", err)
 	}
 	r.want("another database", r.apply(entry.Proposal{DB: 1, Commands: writes("FT.CREATE k SCHEMA t TAG", "FLUSHDB", "FT._LIST")})[0],

@@ -58,7 +58,7 @@ func (o aggregateOperation) reply(ctx context.Context, j *job, parts []*part) (R
 		case o.hybrid != nil:
 			result.WriteHybrid(w, elapsed, o.writeProfile)
 		case o.Cursor != nil:
-			return j.engine.cursors.open(aggregate.Owner{User: j.User, Revision: j.indexer.def.Revision}, result, o.Cursor, w)
+			return j.engine.cursors.open(aggregate.Owner{User: j.User, Revision: j.indexer.def.Revision()}, result, o.Cursor, w)
 		default:
 			result.Write(w)
 		}

@@ -79,7 +79,7 @@ func (e *Engine) Cursor(ctx context.Context, call Call, w *resp.Writer) error {
 		return nil
 	}
 	r := cursorRequest{
-		ID: aggregate.CursorID(id), Owner: aggregate.Owner{User: call.User, Revision: def.Revision},
+		ID: aggregate.CursorID(id), Owner: aggregate.Owner{User: call.User, Revision: def.Revision()},
 		Delete: spec.Upper(call.Args[1]) == "DEL", Proto: w.Proto(),
 	}
 	options := schema.NewWords(call.Args[4:])

@@ -135,7 +135,7 @@ func (f *Followup) answer(ctx context.Context, v *sharedView, c Call, since *sub
 	if err != nil {
 		return f.e.failedReply(err)
 	}
-	if j.indexer == nil || j.indexer.def.Revision != t.catalog.Resolve(string(c.Args[1])).Revision {
+	if j.indexer == nil || !j.indexer.def.Equal(t.catalog.Resolve(string(c.Args[1]))) {
 		return f.e.failedReply(errOvertaken)
 	}
 	if !j.op.needsIndex() {

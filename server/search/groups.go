@@ -69,7 +69,7 @@ func (e *Engine) serveGroup(ctx context.Context, r groupRequest) (groupResponse,
 // runPart answers a request from this node's state.
 func (e *Engine) runPart(ctx context.Context, r groupRequest, now int64) (response groupResponse, err error) {
 	t := e.current()
-	if def := t.catalog.Resolve(string(r.Args[1])); def == nil || def.Revision != r.Revision {
+	if def := t.catalog.Resolve(string(r.Args[1])); def == nil || def.Revision() != r.Revision {
 		return groupResponse{Outdated: true}, nil
 	}
 	j, err := e.parse(t, Call{Args: r.Args, Authorize: func(*schema.Definition) error { return nil }})
@@ -142,7 +142,7 @@ func (e *Engine) tryGroups(ctx context.Context, c Call, now int64) (Reply, error
 // gather returns the parts of all groups, in the order of their names. This node answers for its own group.
 func (e *Engine) gather(ctx context.Context, j *job, s scope, now int64) ([]*part, error) {
 	state := e.Machine.Shards()
-	request := groupRequest{Args: j.Args, Revision: j.indexer.def.Revision, Scope: s}
+	request := groupRequest{Args: j.Args, Revision: j.indexer.def.Revision(), Scope: s}
 	responses, failure := gather.Each(state, func(group string) (groupResponse, error) {
 		if group == state.Self {
 			return e.runPart(ctx, request, now)

@@ -36,7 +36,7 @@ func (infoOperation) reply(_ context.Context, j *job, parts []*part) (Reply, err
 	}
 	sum.reword(j.engine.ClientError)
 	return func(w *resp.Writer) error {
-		owner := aggregate.Owner{User: j.User, Revision: j.indexer.def.Revision}
+		owner := aggregate.Owner{User: j.User, Revision: j.indexer.def.Revision()}
 		sum.write(w, j.indexer, j.engine.cursors.table.Stats(owner))
 		return nil
 	}, nil

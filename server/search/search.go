@@ -155,7 +155,7 @@ func (e *Engine) current() *table {
 	}
 	indexers := make(map[string]*indexer)
 	for _, def := range catalog.List() {
-		if x := old.byName[def.Name]; x != nil && x.def.Revision == def.Revision {
+		if x := old.byName[def.Name]; x != nil && x.def.Equal(def) {
 			indexers[def.Name] = x
 		} else {
 			indexers[def.Name] = e.successor(x, def)
@@ -209,7 +209,7 @@ func (e *Engine) replace(old, next *table) {
 		if next.byName[name] != x {
 			x.dropped.Store(true)
 			x.stop()
-			e.cursors.table.DeleteFunc(func(o aggregate.Owner) bool { return o.Revision == x.def.Revision })
+			e.cursors.table.DeleteFunc(func(o aggregate.Owner) bool { return o.Revision == x.def.Revision() })
 			hadGraphs = hadGraphs || hasGraphs(x.def)
 		}
 	}

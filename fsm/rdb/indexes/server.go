@@ -49,7 +49,7 @@ func (s Server) gaps(d *schema.Definition) (list []gap) {
 	const maxGroups = 4096
 	add(d.On == schema.JSON && !s.JSON, gap{"the JSON module", true})
 	add(s.Release < Search82 && callsCase.MatchString(d.Filter), gap{"the function case", true})
-	add(slices.ContainsFunc(d.Synonyms, func(s schema.Synonym) bool { return len(s.Groups) > maxGroups }), gap{"so many synonym groups", true})
+	add(slices.ContainsFunc(d.Synonyms(), func(s schema.Synonym) bool { return len(s.Groups) > maxGroups }), gap{"so many synonym groups", true})
 	add(d.NoFields && d.MaxTextFields, gap{"MAXTEXTFIELDS with NOFIELDS", false})
 	for _, f := range d.Fields {
 		v := f.Vector.Type

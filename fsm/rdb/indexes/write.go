@@ -134,8 +134,8 @@ func (e encoder) index(d *schema.Definition) {
 			e.Bytes([]byte(word))
 		}
 	}
-	e.intIf(len(d.Synonyms) > 0, len(d.Synonyms))
-	for _, s := range d.Synonyms {
+	e.intIf(d.NumSynonyms() > 0, d.NumSynonyms())
+	for _, s := range d.Synonyms() {
 		e.text(s.Term)
 		e.texts(s.Groups)
 	}
@@ -155,7 +155,7 @@ type storedField struct {
 func layOut(d *schema.Definition) (fields []storedField, flags int) {
 	flags = bitIf(!d.NoOffsets, hasOffsets) | bitIf(!d.NoFields, hasFieldFlags) | bitIf(!d.NoFrequencies, hasFrequencies) |
 		bitIf(!d.NoHighlight, hasHighlights) | bitIf(d.MaxTextFields && !d.NoFields, isWide) |
-		bitIf(d.CustomStopWords, hasStopWords) | bitIf(len(d.Synonyms) > 0, hasSynonyms)
+		bitIf(d.CustomStopWords, hasStopWords) | bitIf(d.NumSynonyms() > 0, hasSynonyms)
 	sortable, texts := 0, 0
 	for i := range d.Fields {
 		f := storedField{Field: &d.Fields[i], sortPosition: -1, textPosition: math.MaxUint16}

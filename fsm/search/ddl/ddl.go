@@ -183,7 +183,7 @@ func redefine(change func(d *schema.Definition, version uint64, args [][]byte) (
 		if d == nil {
 			return nil, unknown(t.Catalog(), args[1], schema.ErrUnknownIndex)
 		}
-		t.Spend(parseSteps(args) + definitionByteSteps*d.Size())
+		t.Spend(parseSteps(args) + extendSteps(t, d, args))
 		if t.Imported && command.Is(args[0], "FT.ALTER") && d.HasFields(args[4:]) {
 			return t.Catalog(), nil
 		}
@@ -191,7 +191,7 @@ func redefine(change func(d *schema.Definition, version uint64, args [][]byte) (
 			return nil, errIndexUnmeasured
 		}
 		d, err := change(d, t.ClusterVersion, args)
-		if err == nil {
+		if err == nil && !onlyAddsTerms(t, args) {
 			err = filter.CheckPaths(d, t.ClusterVersion)
 		}
 		if err == nil {
@@ -202,6 +202,21 @@ func redefine(change func(d *schema.Definition, version uint64, args [][]byte) (
 		}
 		return t.Catalog().With(d)
 	})
+}
+
+// onlyAddsTerms reports whether a command that extends a definition may leave the rest of it unread.
+func onlyAddsTerms(t *keyspace.Txn, args command.Args) bool {
+	return t.ClusterVersion >= feature.Search810 && command.Is(args[0], "FT.SYNUPDATE")
+}
+
+// extendSteps returns the cost of applying a parsed command to d.
+func extendSteps(t *keyspace.Txn, d *schema.Definition, args command.Args) int {
+	steps := definitionByteSteps * d.Size()
+	if onlyAddsTerms(t, args) {
+		const trees = 2 // by term and by group
+		return min(steps, trees*termSteps*len(args[2:]))
+	}
+	return steps
 }
 
 var declFTAlter = command.Command{
@@ -218,14 +233,10 @@ var declFTSynUpdate = command.Command{
 	Command: spec.Command{
 		Name: "FT.SYNUPDATE", Syntax: "index group [SKIPINITIALSCAN] term [term ...]",
 		Group: spec.Search, Flags: spec.DenyOOM, Recategorized: onlySearch,
-		Since: "8.0.0", Cost: "O(N) with N the length of the definition.",
+		Since: "8.0.0", Cost: "O(log N) for each term, with N the number of synonyms.",
 		Summary: "Adds terms to a group of synonyms, which applies to all documents.",
 	},
-	Write: redefine(updateSynonyms), Effects: asKeyless, Prefixes: readsIndexAt(1),
-}
-
-func updateSynonyms(d *schema.Definition, _ uint64, args [][]byte) (*schema.Definition, error) {
-	return d.UpdateSynonyms(args)
+	Write: redefine((*schema.Definition).UpdateSynonymsAt), Effects: asKeyless, Prefixes: readsIndexAt(1),
 }
 
 var declFTSynDump = command.Command{
@@ -240,9 +251,9 @@ var declFTSynDump = command.Command{
 		if d == nil {
 			return unknown(v.Catalog(), args[1], schema.NoSuchIndex(string(args[1])))
 		}
-		v.Spend(command.VisitSteps * len(d.Synonyms))
-		w.Map(len(d.Synonyms))
-		for _, s := range d.Synonyms {
+		v.Spend(command.VisitSteps * d.NumSynonyms())
+		w.Map(d.NumSynonyms())
+		for _, s := range d.Synonyms() {
 			w.BulkString(s.Term)
 			w.Array(len(s.Groups))
 			for _, group := range s.Groups {

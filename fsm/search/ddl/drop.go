@@ -185,7 +185,7 @@ func isFirstStep(t *keyspace.Txn, args command.Args) bool {
 }
 
 // BeginDrop returns the command that marks an index as dropped. Its reply is the ID of the drop.
-func BeginDrop(d *schema.Definition) [][]byte { return dropStep(d.Name, d.Revision, stepBegin) }
+func BeginDrop(d *schema.Definition) [][]byte { return dropStep(d.Name, d.Revision(), stepBegin) }
 
 // DelDocs returns the command for one stride. The first cursor is 0, and so is the reply for the last stride.
 func DelDocs(d schema.Drop, cursor int64) [][]byte {
@@ -206,7 +206,7 @@ func cmdDelDocs(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	c, name, begins, ends := t.Catalog(), string(args[1]), command.Is(args[3], stepBegin), command.Is(args[3], stepEnd)
 	d, _ := c.Dropping(name)
 	if def := c.Get(name); begins && def != nil {
-		d = schema.Drop{Definition: def, ID: def.Revision}
+		d = schema.Drop{Definition: def, ID: def.Revision()}
 	} else if begins {
 		return ErrIndexChanged
 	}

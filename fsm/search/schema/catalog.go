@@ -125,7 +125,7 @@ func (c *Catalog) SizeBeyond(old *Catalog) int {
 			rest = rest[1:]
 		}
 		if len(rest) == 0 || rest[0] != d {
-			size += perStoredByte * d.size
+			size += d.unshared
 		}
 	}
 	for i, d := range c.Dictionaries() {
@@ -274,7 +274,6 @@ func FromCommands(commands [][]string) (*Catalog, error) {
 
 // decode parses a stored form. The ID is 0 unless it is that of a drop.
 func decode(data []byte) (d Drop, aliases []string, err error) {
-	var synonyms []membership
 	for c := wire.NewCursor(data); err == nil && (d.Definition == nil || c.Len() > 0); {
 		switch args := decodeCommand(&c); {
 		case c.Err() != nil:
@@ -287,10 +286,8 @@ func decode(data []byte) (d Drop, aliases []string, err error) {
 			err = w.Err()
 		case string(args[0]) == "FT.ALIASADD":
 			aliases = append(aliases, string(args[1]))
-		case string(args[0]) == "FT.SYNUPDATE":
-			var more []membership
-			more, err = parseSynonyms(args)
-			synonyms = append(synonyms, more...)
+		case string(args[0]) == synUpdate:
+			err = d.decodeSynonyms(args)
 		case string(args[0]) == dropMarker:
 			err = d.decodeMarker(args)
 		case string(args[0]) == skipMarker:
@@ -301,14 +298,14 @@ func decode(data []byte) (d Drop, aliases []string, err error) {
 	}
 	if err == nil {
 		d.MaxTextFields = d.MaxTextFields || d.textFields() > narrowTextFields && !d.NoFields
-		d.Definition, err = d.withSynonyms(synonyms)
+		d.Definition, err = d.seal(nil)
 	}
 	return d, aliases, err
 }
 
 func (c *Catalog) has(d *Definition) bool {
 	same := c.Get(d.Name)
-	return same != nil && same.Revision == d.Revision
+	return same != nil && same.Equal(d)
 }
 
 // CommandsTo returns commands that turn c into next. They recreate an index that has changed.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/raftkv/raftkv/fsm/wire"
 	"github.com/raftkv/raftkv/resp"
@@ -17,7 +18,12 @@ import (
 //	command:    count of arguments, then the length and bytes of each
 
 // Commands returns an FT.CREATE for d, followed by any commands that complete it. Redis accepts them too.
-func (d *Definition) Commands() (commands [][]string) {
+func (d *Definition) Commands() [][]string {
+	return append(d.schemaCommands(), d.synonyms.commands(d.Name)...)
+}
+
+// schemaCommands is Commands without the synonyms.
+func (d *Definition) schemaCommands() (commands [][]string) {
 	c := words{"FT.CREATE", d.Name, "ON", d.On.String()}
 	c.addList("PREFIX", d.Prefixes)
 	c.addIf(d.Filter != "", "FILTER", d.Filter)
@@ -37,7 +43,7 @@ func (d *Definition) Commands() (commands [][]string) {
 		}
 		c = append(c, d.Fields[i].declaration()...)
 	}
-	return append(append(commands, c), d.synonymCommands()...)
+	return append(commands, c)
 }
 
 // takesOption reports whether a word that follows the declaration of f could be taken for one of its options.
@@ -146,14 +152,38 @@ func (d *Definition) seal(err error) (*Definition, error) {
 	if err != nil {
 		return nil, err
 	}
-	data := encode(d.storedCommands())
-	if len(data) > MaxSize {
-		return nil, errTooLarge
+	if err := d.setSize(len(encode(append(d.schemaCommands(), d.skipCommands()...)))); err != nil {
+		return nil, err
 	}
-	sum := sha256.Sum256(data)
-	d.Revision, d.size = binary.BigEndian.Uint64(sum[:]), len(data)
 	d.indexTerms()
 	return d, nil
+}
+
+// setSize records the size of a changed definition, given that of its stored form without synonyms.
+func (d *Definition) setSize(schemaSize int) error {
+	if d.schemaSize, d.size = schemaSize, schemaSize; d.synonyms != nil {
+		d.size += d.synonyms.size
+	}
+	if d.size > MaxSize {
+		return errTooLarge
+	}
+	d.unshared, d.revision = perStoredByte*d.size, new(atomic.Uint64)
+	return nil
+}
+
+// Revision returns a hash of the stored form, which identifies a definition across groups, rollbacks and restores. The
+// first call reads the whole definition, so code that runs for every change should use Equal.
+func (d *Definition) Revision() uint64 {
+	if d.revision.Load() == 0 {
+		sum := sha256.Sum256(encode(d.storedCommands()))
+		d.revision.Store(binary.BigEndian.Uint64(sum[:]))
+	}
+	return d.revision.Load()
+}
+
+// Equal reports whether two definitions have the same stored form.
+func (d *Definition) Equal(other *Definition) bool {
+	return d.revision == other.revision || d.size == other.size && d.Revision() == other.Revision()
 }
 
 // Size returns the length of d's stored form, without its aliases.

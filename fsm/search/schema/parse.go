@@ -108,10 +108,10 @@ func (d *Definition) AlterAt(version uint64, args [][]byte) (*Definition, error)
 // Extends reports whether d is other, apart from added fields, synonyms and skips.
 func (d *Definition) Extends(other *Definition) bool {
 	base := *d
-	base.Fields, base.Synonyms = d.Fields[:min(len(d.Fields), len(other.Fields))], other.Synonyms
+	base.Fields, base.synonyms = d.Fields[:min(len(d.Fields), len(other.Fields))], other.synonyms
 	base.Skips = other.Skips
 	_, err := base.seal(nil)
-	return err == nil && base.Revision == other.Revision
+	return err == nil && base.Equal(other)
 }
 
 // HasFields reports whether d has all the fields that the given arguments of a schema declare.

@@ -7,7 +7,10 @@
 // What the parser accepts is replicated behavior, so a new option needs a new cluster version.
 package schema
 
-import "strings"
+import (
+	"strings"
+	"sync/atomic"
+)
 
 // KeyType is the type of the keys that an index covers.
 type KeyType uint8
@@ -35,8 +38,6 @@ var defaultStopWords = []string{
 // A Definition describes one index. It is immutable once it is in a Catalog. Indexes cover database 0 only.
 type Definition struct {
 	Name string
-	// Revision is a hash of the other fields, so it identifies a definition across groups, rollbacks and restores.
-	Revision uint64
 
 	On       KeyType
 	Prefixes []string // never empty; the prefix "" matches every key
@@ -58,19 +59,16 @@ type Definition struct {
 	MaxTextFields bool // FT.ALTER may go beyond 32 text fields
 	IndexAll      bool // INDEXALL ENABLE, which asks for a set of all documents; every index keeps one
 
-	Fields   []Field   // FT.ALTER only appends
-	Synonyms []Synonym // sorted by term
-	Skips    []Skip    // ascending in both of their fields
+	Fields []Field // FT.ALTER only appends
+	Skips  []Skip  // ascending in both of their fields
 
-	size      int
-	stopTerms []string  // StopWords as terms are written; sorted
-	dotted    []Synonym // the synonyms that terms write differently
-}
+	synonyms  *synonyms
+	stopTerms []string // StopWords as terms are written; sorted
 
-// A Synonym lists the groups that a term belongs to. Terms that share a group match each other.
-type Synonym struct {
-	Term   string // in lowercase
-	Groups []string
+	size       int            // see Size
+	schemaSize int            // size without the synonyms
+	unshared   int            // estimates the memory that it does not share with its previous version
+	revision   *atomic.Uint64 // caches Revision; 0 until the first call
 }
 
 // Field returns the position in Fields of the field that queries call name, or -1.

@@ -108,7 +108,13 @@ func checkReload(t *testing.T, d *Definition) {
 	c, _ := (*Catalog)(nil).With(d)
 	c, _ = c.WithAlias("alias", d.Name)
 	loaded, err := (*Catalog)(nil).Load(c.Encode(d))
-	if err != nil || !reflect.DeepEqual(loaded, c) {
+	// Equal trees may differ in shape, so the synonyms are compared as lists.
+	contents := func(c *Catalog) []any {
+		rest := *c.Get(d.Name)
+		rest.synonyms, rest.revision, rest.unshared = nil, nil, 0
+		return []any{rest, c.Get(d.Name).Synonyms(), c.Get(d.Name).Revision(), c.aliases}
+	}
+	if err != nil || !reflect.DeepEqual(contents(loaded), contents(c)) {
 		t.Errorf("%q loads as %+v, %v", c.Commands(d), loaded.Get(d.Name), err)
 	}
 }
@@ -124,11 +130,11 @@ func TestChangedDefinitionReloads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := fmt.Sprint(d.Synonyms), "[{auto [g2]} {car [g1 g2]} {skipinitialscan [g3]} {x [g3]}]"; got != want {
+	if got, want := fmt.Sprint(d.Synonyms()), "[{auto [g2]} {car [g1 g2]} {skipinitialscan [g3]} {x [g3]}]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if len(first.Fields) != 1 || d.Revision == first.Revision {
-		t.Errorf("the first definition has %d fields and revision %d, and the last has revision %d", len(first.Fields), first.Revision, d.Revision)
+	if len(first.Fields) != 1 || d.Revision() == first.Revision() {
+		t.Errorf("the first definition has %d fields and revision %d, and the last has revision %d", len(first.Fields), first.Revision(), d.Revision())
 	}
 	checkReload(t, d)
 }

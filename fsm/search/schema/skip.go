@@ -38,8 +38,9 @@ func (d *Definition) Rescanned() (*Definition, error) {
 }
 
 // storedCommands is Commands with the skips. Key versions mean nothing to another cluster, so Commands omits them.
-func (d *Definition) storedCommands() [][]string {
-	commands := d.Commands()
+func (d *Definition) storedCommands() [][]string { return append(d.Commands(), d.skipCommands()...) }
+
+func (d *Definition) skipCommands() (commands [][]string) {
 	for _, s := range d.Skips {
 		commands = append(commands, []string{skipMarker, strconv.Itoa(s.Field), strconv.FormatUint(s.Version, 10)})
 	}

@@ -96,7 +96,7 @@ func TestDroppedDocumentsAreDestructive(t *testing.T) {
 		t.Run(line, func(t *testing.T) {
 			r := newRig(t)
 			r.apply(entry.Proposal{Commands: []entry.Command{{Args: words("FT.CREATE|i|SCHEMA|t|TAG")}}})
-			line := strings.Replace(line, "$rev", fmt.Sprint(r.m.Catalog().Get("i").Revision), 1)
+			line := strings.Replace(line, "$rev", fmt.Sprint(r.m.Catalog().Get("i").Revision()), 1)
 			r.apply(entry.Proposal{Commands: []entry.Command{{Args: words(line)}}})
 			r.want(t, want...)
 		})

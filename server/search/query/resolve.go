@@ -15,8 +15,7 @@ type resolver struct {
 	query    *Query
 	stemmer  text.Stemmer
 	inFields FieldSet
-	phonetic bool                // a field has PHONETIC
-	groups   map[string][]string // the terms of each synonym group; built on first use
+	phonetic bool // a field has PHONETIC
 	vectors  int
 }
 
@@ -117,21 +116,11 @@ func (r *resolver) among(set FieldSet, keep func(*schema.Field) bool) FieldSet {
 
 // synonyms returns the other terms that share a group with term, in order.
 func (r *resolver) synonyms(term string) []string {
-	groups := r.def.GroupsOf(term)
-	if len(groups) == 0 {
-		return nil
-	}
-	if r.groups == nil {
-		r.groups = make(map[string][]string)
-		for _, s := range r.def.Synonyms {
-			for _, group := range s.Groups {
-				r.groups[group] = append(r.groups[group], text.Fold(s.Term))
-			}
-		}
-	}
 	var terms []string
-	for _, group := range groups {
-		terms = append(terms, r.groups[group]...)
+	for _, group := range r.def.GroupsOf(term) {
+		for member := range r.def.TermsOf(group) {
+			terms = append(terms, text.Fold(member))
+		}
 	}
 	slices.Sort(terms)
 	return slices.DeleteFunc(slices.Compact(terms), func(s string) bool { return s == term })

@@ -1,0 +1,37 @@
+package schema
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+func TestSynonymUpdatesKeepTheSizeExact(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	d, err := create(t, "i SKIPINITIALSCAN SCHEMA t TEXT").SkipUntil(7)
+	for i := 0; i < 400 && err == nil; i++ {
+		args := []string{"FT.SYNUPDATE", "i", []string{"", "big", "big", fmt.Sprint("g", i%50)}[random.IntN(4)]}
+		if i < 100 {
+			args = append(args, "SKIPINITIALSCAN")
+		}
+		for range random.IntN(4) + 1 {
+			args = append(args, []string{"skipinitialscan", "", "i\u0307x", fmt.Sprint("t", i), fmt.Sprintf("%0200d", i)}[random.IntN(5)])
+		}
+		old, before := d, encode(d.storedCommands())
+		if d, err = d.UpdateSynonyms(Args(args)); err != nil {
+			break
+		}
+		after := encode(d.storedCommands())
+		if d.Size() != len(after) || d.NumSynonyms() != len(d.Synonyms()) || d.Equal(old) != slices.Equal(before, after) {
+			t.Fatalf("after %q: size %d of %d, %d terms of %d, equal %v", args, d.Size(), len(after), d.NumSynonyms(), len(d.Synonyms()), d.Equal(old))
+		}
+		if !slices.Equal(encode(old.storedCommands()), before) {
+			t.Fatalf("%q changed the previous definition", args)
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkReload(t, d)
+}
