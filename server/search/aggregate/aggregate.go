@@ -41,15 +41,16 @@ type Request struct {
 	Timeout time.Duration  // 0 means no limit
 	Cursor  *CursorOptions // nil without WITHCURSOR
 
-	def     *schema.Definition
-	scorer  index.Scorer
-	loads   []load // in the first layout
-	loadAll bool
-	multi   bool // LOAD returns the array of all matches of a JSON path
-	steps   []step
-	first   *layout // of the rows of documents
-	last    *layout // of the rows of the reply
-	maxRows int
+	def         *schema.Definition
+	scorer      index.Scorer
+	loads       []load // in the first layout
+	loadAll     bool
+	collectsAll bool // a COLLECT of the first GROUPBY returns what LOAD * adds
+	multi       bool // LOAD returns the array of all matches of a JSON path
+	steps       []step
+	first       *layout // of the rows of documents
+	last        *layout // of the rows of the reply
+	maxRows     int
 
 	tanhFactor int // see index.Options
 	style
@@ -86,11 +87,13 @@ type Row struct {
 	Key     string
 	// Distance is that of a KNN query.
 	Distance float64
+	// Explanation is that of the score, with FT.HYBRID's EXPLAINSCORE.
+	Explanation *index.Explanation
 }
 
 func (r *Row) size() int {
-	const header, fieldHeader = 80, 32
-	n := header + len(r.Key)
+	const header, fieldHeader = 96, 32
+	n := header + len(r.Key) + r.Explanation.Size()
 	for i := range r.Values {
 		n += r.Values[i].Size()
 	}

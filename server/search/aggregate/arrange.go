@@ -108,15 +108,22 @@ func (a *arrangement) compare(r, s *Row) int {
 		if direction = 1; k.descending {
 			direction = -1
 		}
-		v, w := &r.Values[k.column], &s.Values[k.column]
-		if (v.Kind == expr.Missing) != (w.Kind == expr.Missing) {
-			return cmp.Compare(w.Kind, v.Kind)
-		}
-		if c := compareValues(v, w); c != 0 {
-			return direction * c
+		if c := k.compare(&r.Values[k.column], &s.Values[k.column]); c != 0 {
+			return c
 		}
 	}
 	return direction * compareWrites(r, s)
+}
+
+// compare puts a missing value last in either direction.
+func (k sortKey) compare(v, w *expr.Value) int {
+	switch {
+	case (v.Kind == expr.Missing) != (w.Kind == expr.Missing):
+		return cmp.Compare(w.Kind, v.Kind)
+	case k.descending:
+		return compareValues(w, v)
+	}
+	return compareValues(v, w)
 }
 
 func compareWrites(r, s *Row) int {

@@ -47,9 +47,11 @@ func (p *parser) parseGrouping() {
 		for _, name := range names {
 			g.keys = append(g.keys, p.read(name, "No such property `%s`"))
 		}
+		columns := len(p.last.columns)
 		for _, call := range calls {
 			g.reducers, names = append(g.reducers, p.compileReducer(call)), append(names, call.alias)
 		}
+		p.completeCollections(g, columns)
 		input := p.last
 		p.last = g.output
 		for _, name := range names {
@@ -110,7 +112,7 @@ func newGrouper(x *execution, g *grouping) *grouper {
 func (g *grouper) add(row *Row) {
 	combinations := 1
 	for _, column := range g.keys {
-		if combinations *= max(1, len(row.Values[column].List)); combinations > maxCombinations {
+		if combinations *= max(1, len(elements(&row.Values[column]))); combinations > maxCombinations {
 			g.x.fail(resp.Errorf("A row is limited to %d groups", maxCombinations))
 			return
 		}
@@ -120,7 +122,7 @@ func (g *grouper) add(row *Row) {
 		rest := n
 		for _, column := range g.keys {
 			v := row.Values[column]
-			if list := v.List; len(list) > 0 {
+			if list := elements(&v); len(list) > 0 {
 				v, rest = list[rest%len(list)], rest/len(list)
 			} else if v.Kind == expr.Missing || v.Kind == expr.List {
 				v = expr.NullValue()
@@ -130,6 +132,25 @@ func (g *grouper) add(row *Row) {
 		group := g.find(g.chosen)
 		for i := range g.reducers {
 			g.reducers[i].add(g.x, &group.States[i], row)
+		}
+	}
+}
+
+// elements returns the elements of a list, and nil for any other value.
+func elements(v *expr.Value) []expr.Value {
+	if v.Kind != expr.List {
+		return nil
+	}
+	return v.List
+}
+
+// trim frees what no merge can need. g accepts no rows afterwards.
+func (g *grouper) trim() {
+	for i, r := range g.reducers {
+		for n := 0; r.kind == collect && n < len(g.groups) && g.x.spend(rowWork); n++ {
+			if kept := g.groups[n].States[i].Collected; kept != nil && len(kept.Entries) > r.collection.offset+r.collection.limit {
+				r.collection.trim(g.x, kept)
+			}
 		}
 	}
 }
@@ -179,6 +200,7 @@ func appendIdentity(b []byte, v *expr.Value) []byte {
 
 // rows returns a row for each group. They replace all that the execution has held.
 func (g *grouper) rows() []*Row {
+	g.trim()
 	rows := make([]*Row, 0, len(g.groups))
 	g.x.bytes, g.byKeys = 0, nil
 	for n, group := range g.groups {
@@ -190,7 +212,7 @@ func (g *grouper) rows() []*Row {
 			row.Values[g.keyColumns[i]] = key
 		}
 		for i := range g.reducers {
-			row.Values[g.resultColumns[i]] = g.reducers[i].result(&group.States[i])
+			row.Values[g.resultColumns[i]] = g.reducers[i].result(g.x, &group.States[i])
 		}
 		g.x.hold(row.size())
 		rows, g.groups[n] = append(rows, row), nil

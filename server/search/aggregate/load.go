@@ -174,7 +174,7 @@ func (r *Request) loadRow(x *execution, row *Row, hit *index.Hit, src ftsearch.S
 			x.fail(errTooLarge)
 		}
 	}
-	if r.loadAll && r.last == r.first && x.err == nil {
+	if r.loadAll && (r.last == r.first || r.collectsAll) && x.err == nil {
 		all, err := src.All(hit.Key, r.multi)
 		x.fail(err)
 		row.Extra = slices.DeleteFunc(all, func(f ftsearch.Field) bool {

@@ -25,6 +25,8 @@ type parser struct {
 	hybrid    bool         // the steps are those of FT.HYBRID
 	compile   []func()     // one for each step
 	arranged  *arrangement // since the last GROUPBY
+
+	collectingSteps int // see maxCollectingSteps
 }
 
 // Parse parses the arguments of FT.AGGREGATE that follow the index's name, and retains none of them. Its errors are

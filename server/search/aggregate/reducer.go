@@ -28,12 +28,13 @@ const (
 	toList
 	firstValue
 	randomSample
+	collect
 )
 
 var reducerKinds = map[string]reducerKind{
 	"COUNT": count, "SUM": sum, "AVG": average, "MIN": minimum, "MAX": maximum, "STDDEV": deviation, "QUANTILE": quantile,
 	"COUNT_DISTINCT": countDistinct, "COUNT_DISTINCTISH": countDistinct, "TOLIST": toList, "FIRST_VALUE": firstValue,
-	"RANDOM_SAMPLE": randomSample,
+	"RANDOM_SAMPLE": randomSample, "COLLECT": collect,
 }
 
 // A reducer computes one value for each group. All reducers are exact.
@@ -43,6 +44,8 @@ type reducer struct {
 	fraction float64  // of QUANTILE
 	size     int      // of RANDOM_SAMPLE
 	by       *sortKey // of FIRST_VALUE, or nil
+
+	collection *collection // of COLLECT
 }
 
 // A State is what a reducer has gathered for one group. The zero value is the state without rows.
@@ -53,6 +56,7 @@ type State struct {
 	Numbers    []float64    // for QUANTILE
 	Values     []expr.Value // the distinct values
 	Candidates []Candidate  // for FIRST_VALUE and RANDOM_SAMPLE, the best first
+	Collected  *Collected   // for COLLECT; nil without rows
 
 	seen map[string]bool // the identities of Values
 }
@@ -92,10 +96,12 @@ func (p *parser) compileReducer(c reducerCall) (r reducer) {
 	}
 	kind, known := reducerKinds[name]
 	switch r.kind = kind; {
-	case name == "HLL" || name == "HLL_SUM" || name == "COLLECT":
+	case name == "HLL" || name == "HLL_SUM":
 		p.Fail(schema.Unsupported("REDUCE " + name))
 	case !known:
 		p.Failf("No such reducer: %s", expr.Clip(c.name))
+	case kind == collect:
+		r.collection = p.compileCollection(w)
 	case kind != count:
 		r.column = property()
 	case w.Len() > 0:
@@ -122,8 +128,12 @@ func (p *parser) compileReducer(c reducerCall) (r reducer) {
 }
 
 func (r *reducer) add(x *execution, s *State, row *Row) {
-	if r.kind == count {
+	switch r.kind {
+	case count:
 		s.N++
+		return
+	case collect:
+		r.collection.add(x, s, row)
 		return
 	}
 	v := row.Values[r.column]
@@ -197,6 +207,10 @@ func (r *reducer) compareRanks(v, w *expr.Value) int {
 
 // merge adds the rows of other to s.
 func (r *reducer) merge(x *execution, s, other *State) {
+	if r.kind == collect {
+		r.collection.merge(x, s, other.Collected)
+		return
+	}
 	for i := 0; i < len(other.Values) && x.spend(rowWork); i++ {
 		s.addDistinct(x, other.Values[i])
 	}
@@ -223,8 +237,10 @@ func (r *reducer) merge(x *execution, s, other *State) {
 	s.N += other.N
 }
 
-func (r *reducer) result(s *State) expr.Value {
+func (r *reducer) result(x *execution, s *State) expr.Value {
 	switch r.kind {
+	case collect:
+		return r.collection.result(x, s.Collected)
 	case toList:
 		return expr.ListValue(s.Values)
 	case firstValue:

@@ -120,7 +120,12 @@ func (r *Result) writeValue(w *resp.Writer, v expr.Value, json bool) {
 		for _, element := range v.List {
 			r.writeValue(w, element, json)
 		}
-	case json:
+	case v.Kind == expr.Map:
+		w.Map(len(v.List) / 2)
+		for _, element := range v.List {
+			r.writeValue(w, element, false)
+		}
+	case json || v.Kind == expr.JSON:
 		r.format.WriteJSON(w, v.String())
 	case v.Kind == expr.Number && r.format == ftsearch.Expand:
 		ftsearch.WriteNumber(w, v.Number)

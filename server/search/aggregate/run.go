@@ -80,6 +80,7 @@ func (r *Request) Run(ctx context.Context, ix *index.Index, src ftsearch.Source,
 		return nil, err
 	}
 	if c.group != nil {
+		c.grouper.trim()
 		c.Groups = c.grouper.groups
 	} else if c.arrange != nil {
 		c.Rows = c.arrange.top(c.x, c.Rows)

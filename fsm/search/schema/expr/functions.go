@@ -68,7 +68,7 @@ func findFunction(name string) *function {
 }
 
 // redisTypes has the numbers by which Redis's errors name the kinds.
-var redisTypes = [...]int{Number: 1, String: 2, Null: 3, List: 5}
+var redisTypes = [...]int{Number: 1, String: 2, Null: 3, List: 5, Map: 8}
 
 func (f *function) checkTypes(args []Value) error {
 	for i := range min(len(f.types), len(args)) {

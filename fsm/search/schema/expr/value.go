@@ -18,6 +18,10 @@ const (
 	Number
 	String
 	List
+	// Map is an entry of the reducer COLLECT. Its List holds names and values in turn.
+	Map
+	// JSON is Text that a reply may expand. It occurs only inside a Map, so it is never an operand.
+	JSON
 )
 
 // A Value is an immutable operand or result. Only the field of its Kind is set.
