@@ -28,6 +28,8 @@ type Hybrid struct {
 	searches [2]ranking
 	linear   bool    // else reciprocal rank fusion
 	constant float64 // of reciprocal rank fusion
+
+	explainer *scoreExplainer // nil without EXPLAINSCORE
 }
 
 // Positions in Hybrid.searches and in a HybridPart.
@@ -70,7 +72,10 @@ func (h *Hybrid) Run(ctx context.Context, ix *index.Index, src ftsearch.Source, 
 		}
 		for _, c := range bestHits(x, matches, s.window, i == vectorSearch) {
 			row := &Row{Values: make([]expr.Value, len(h.first.columns))}
-			h.loadRow(x, row, &c.Hit, src)
+			if h.loadRow(x, row, &c.Hit, src); h.explainer != nil && i == textSearch {
+				row.Explanation, err = c.Explain()
+				x.fail(err)
+			}
 			row.Distance, part[i] = c.distance, appendReserved(x, part[i], row)
 			if x.hold(row.size()); !x.spend(rowWork) {
 				break
@@ -123,7 +128,7 @@ func (h *Hybrid) Merge(ctx context.Context, parts []*HybridPart, meter *workmem.
 	for _, part := range parts {
 		found += len(part[0]) + len(part[1])
 	}
-	if !meter.Reserve(fuseBytes * found) {
+	if !meter.Reserve(fuseBytes*found) || h.explainer != nil && !meter.Reserve(explanationBytes*found) {
 		return nil, resp.ErrWorkingMemory
 	}
 	x, result := &execution{ctx: ctx, meter: meter}, &Result{layout: h.last, style: h.style, rows: h.fuse(parts)}
@@ -148,6 +153,7 @@ const fuseBytes = 256
 // fuse returns one row for each document in either window, with its scores, by descending combined score.
 func (h *Hybrid) fuse(parts []*HybridPart) (rows []*Row) {
 	byKey, combined := make(map[string]*Row), make(map[*Row]float64)
+	places := make(map[*Row][2]placement) // only with EXPLAINSCORE
 	for i, s := range h.searches {
 		var ranked []*Row
 		for _, part := range parts {
@@ -162,6 +168,13 @@ func (h *Hybrid) fuse(parts []*HybridPart) (rows []*Row) {
 			if s.column >= 0 {
 				row.Values[s.column] = expr.NumberValue(score)
 			}
+			if h.explainer != nil {
+				both := places[row]
+				both[i] = placement{rank + 1, score}
+				if places[row] = both; i == textSearch && h.scorer == index.BM25StdNorm {
+					row.Explanation.Normalize(score, -ranked[0].Distance)
+				}
+			}
 			if h.linear {
 				combined[row] += float64(s.weight * score) // the conversion prevents a fused multiply-add
 			} else {
@@ -170,7 +183,9 @@ func (h *Hybrid) fuse(parts []*HybridPart) (rows []*Row) {
 		}
 	}
 	for _, row := range rows {
-		row.Distance = -combined[row]
+		if row.Distance = -combined[row]; h.explainer != nil {
+			row.Explanation = h.explainer.explain(combined[row], places[row], row.Explanation)
+		}
 		for _, l := range h.loads {
 			if l.source == fromScore {
 				row.Values[l.column] = expr.NumberValue(combined[row])

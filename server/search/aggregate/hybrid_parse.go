@@ -34,6 +34,8 @@ type hybridParser struct {
 	loaded        bool // there is a LOAD
 	unsorted      bool
 	combined      bool // there is a COMBINE
+	explained     bool // there is an EXPLAINSCORE
+	scorerName    string
 }
 
 // ParseHybrid is like Parse for FT.HYBRID.
@@ -44,7 +46,7 @@ func ParseHybrid(args [][]byte, def *schema.Definition, settings schema.Settings
 	}
 	p := hybridParser{
 		parser: parser{Words: schema.NewWords(args), Request: r, options: query.NewOptions(settings, meter), hybrid: true},
-		h:      &Hybrid{Request: r, constant: defaultConstant}, window: defaultWindow,
+		h:      &Hybrid{Request: r, constant: defaultConstant}, window: defaultWindow, scorerName: schema.Scorers[settings.Scorer],
 	}
 	p.options.Dialect = max(p.options.Dialect, 2)
 	p.parseSearch()
@@ -85,7 +87,8 @@ func (p *hybridParser) parseSearch() {
 		case p.Len() == 0:
 			p.Failf("VSIM argument is required")
 		case p.Accept("SCORER"):
-			scorer, err := index.ParseScorer(p.Text("SCORER"))
+			p.scorerName = p.Text("SCORER")
+			scorer, err := index.ParseScorer(p.scorerName)
 			p.scorer = scorer
 			p.Fail(err)
 		case p.Accept("YIELD_SCORE_AS"):
@@ -332,7 +335,12 @@ func parseWeight(w *schema.Words, name string) float64 {
 // parseTail reads one step or option.
 func (p *hybridParser) parseTail() {
 	p.refuseDialect()
-	switch p.Refuse("WITHCURSOR", "EXPLAINSCORE"); {
+	switch p.Refuse("WITHCURSOR"); {
+	case p.Accept("EXPLAINSCORE"):
+		if p.explained {
+			p.Failf("EXPLAINSCORE: Argument specified multiple times")
+		}
+		p.explained = true
 	case p.Accept("COMBINE"):
 		p.parseCombination()
 	case p.Accept("LOAD"):
@@ -397,6 +405,12 @@ func (p *hybridParser) compileSteps() {
 	}
 	for i := 0; i < len(p.compile) && p.Err() == nil; i++ {
 		p.compile[i]()
+	}
+	if p.explained {
+		if p.last != p.first {
+			p.Failf("EXPLAINSCORE is not supported with GROUPBY")
+		}
+		p.h.explainer = newScoreExplainer(p.h, p.scorerName, p.window, &p.similarity)
 	}
 	if p.arranged == nil && !p.unsorted {
 		p.steps = append(p.steps, step{arrange: &arrangement{limit: defaultSortLimit}})

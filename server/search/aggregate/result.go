@@ -98,7 +98,15 @@ func (r *Result) writeRow(w *resp.Writer, row *Row) {
 			n++
 		}
 	}
-	w.Map(n)
+	if row.Explanation == nil {
+		w.Map(n)
+	} else {
+		w.Map(n + 1)
+		w.Simple("score")
+		w.Array(2)
+		w.Double(-row.Distance)
+		ftsearch.WriteExplanation(w, row.Explanation)
+	}
 	for _, c := range r.layout.columns {
 		if shown(c) {
 			w.BulkString(c.name)

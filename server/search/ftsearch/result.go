@@ -202,10 +202,11 @@ func writeScore(w *resp.Writer, row *Row) {
 	}
 	w.Array(2)
 	w.Double(row.Score)
-	writeExplanation(w, row.Explanation)
+	WriteExplanation(w, row.Explanation)
 }
 
-func writeExplanation(w *resp.Writer, x *index.Explanation) {
+// WriteExplanation writes the explanation of a score as EXPLAINSCORE returns it.
+func WriteExplanation(w *resp.Writer, x *index.Explanation) {
 	if len(x.Children) == 0 {
 		w.BulkString(x.Text)
 		return
@@ -214,7 +215,7 @@ func writeExplanation(w *resp.Writer, x *index.Explanation) {
 	w.BulkString(x.Text)
 	w.Array(len(x.Children))
 	for i := range x.Children {
-		writeExplanation(w, &x.Children[i])
+		WriteExplanation(w, &x.Children[i])
 	}
 }
 
