@@ -1,6 +1,7 @@
 package shape
 
 import (
+	"iter"
 	"math"
 	"slices"
 
@@ -9,7 +10,39 @@ import (
 
 type planeFigure struct {
 	*Shape
-	geometry geom.Geometry
+	library *geom.Geometry // nil until geometry is called
+	index   edgeIndex      // may be nil
+}
+
+func (f *planeFigure) geometry() geom.Geometry {
+	if f.library == nil {
+		f.library = new(f.planar())
+	}
+	return *f.library
+}
+
+func (f *planeFigure) indexEdges() {
+	f.index = newEdgeIndex()
+	for i, ring := range f.rings {
+		for j := 0; 2*j+4 <= len(ring); j++ {
+			low, high := edge(ring[2*j:]).box()
+			f.index.Insert(low, high, edgePosition{int32(i), int32(j)})
+		}
+	}
+}
+
+// edgesIn yields the edges whose boxes meet a box, and accounts for finding them.
+func (f *planeFigure) edgesIn(low, high [2]float64, spend func(int) bool) iter.Seq[edge] {
+	return func(yield func(edge) bool) {
+		switch {
+		case f.index != nil && spend(2):
+			f.index.Search(low, high, func(_, _ [2]float64, at edgePosition) bool {
+				return spend(1) && yield(edge(f.rings[at.ring][2*at.vertex:]))
+			})
+		case f.index == nil && spend(1+f.vertices()/32):
+			f.edges(func(e edge) bool { return !e.meetsBox(low, high) || yield(e) })
+		}
+	}
 }
 
 func (s *Shape) planar() geom.Geometry {
@@ -27,18 +60,61 @@ func firstVertex(ring []float64) geom.Geometry {
 	return geom.XY{X: ring[0], Y: ring[1]}.AsPoint().AsGeometry()
 }
 
+// location is where a point lies relative to a figure.
+type location int
+
+const (
+	outside location = iota
+	inside
+	onBoundary
+	nearBoundary // too close to tell
+)
+
+// locate counts the edges that cross a ray from the first vertex of a ring to the right.
+func (f *planeFigure) locate(ring []float64, spend func(int) bool) location {
+	x, y, crossings, uncertain := ring[0], ring[1], 0, false
+	for e := range f.edgesIn([2]float64{x, y}, [2]float64{f.Max[0], y}, spend) {
+		straddles, side := (e[1] > y) != (e[3] > y), e.side(x, y)
+		switch {
+		case min(e[0], e[2]) > x:
+			if straddles {
+				crossings++
+			}
+		case side == 0 && e.hasExactly(x, y):
+			return onBoundary
+		case side == 0:
+			uncertain = true
+		case straddles && (side > 0) == (e[3] > e[1]):
+			crossings++
+		}
+	}
+	if uncertain {
+		return nearBoundary
+	}
+	return location(crossings % 2)
+}
+
 // covers reports whether the first vertex of a ring is in f or on its boundary.
-func (f *planeFigure) covers(ring []float64) bool {
-	return geom.Intersects(f.geometry, firstVertex(ring))
+func (f *planeFigure) covers(ring []float64, spend func(int) bool) bool {
+	if ring[0] < f.Min[0] || ring[0] > f.Max[0] || ring[1] < f.Min[1] || ring[1] > f.Max[1] {
+		return false
+	}
+	if at := f.locate(ring, spend); at != nearBoundary {
+		return at != outside
+	}
+	return spend(f.vertices()/4) && geom.Intersects(f.geometry(), firstVertex(ring))
 }
 
 // encloses leaves only touching boundaries to the library's overlay, which is slow and needs memory for every crossing.
 func (f *planeFigure) encloses(inner figure, spend func(int) bool) (bool, error) {
 	o := inner.(*planeFigure)
-	if !f.covers(o.rings[0]) {
+	if o.isPoint() { // the overlay too takes a point within rounding distance for a part of the boundary
+		return f.locate(o.rings[0], spend) == inside, nil
+	}
+	if !f.covers(o.rings[0], spend) {
 		return false, nil
 	}
-	switch f.contact(o.Shape, spend) {
+	switch f.contact(o, spend) {
 	case crossing:
 		return false, nil
 	case touching:
@@ -46,18 +122,23 @@ func (f *planeFigure) encloses(inner figure, spend func(int) bool) (bool, error)
 		if !spend(overlayWork * (f.vertices() + o.vertices())) {
 			return false, nil
 		}
-		return geom.Within(o.geometry, f.geometry)
+		return geom.Within(o.geometry(), f.geometry())
 	}
-	return !slices.ContainsFunc(f.rings[1:], func(hole []float64) bool { return !spend(1+o.vertices()/4) || o.covers(hole) }), nil
+	return !slices.ContainsFunc(f.rings[1:], func(hole []float64) bool { return o.covers(hole, spend) }), nil
 }
 
 func (f *planeFigure) intersects(other figure, spend func(int) bool) bool {
 	o := other.(*planeFigure)
-	if f.covers(o.rings[0]) || o.covers(f.rings[0]) {
+	switch {
+	case o.isPoint():
+		return f.covers(o.rings[0], spend)
+	case f.isPoint():
+		return o.covers(f.rings[0], spend)
+	case f.covers(o.rings[0], spend), o.covers(f.rings[0], spend):
 		return true
 	}
-	c := f.contact(o.Shape, spend)
-	return c == crossing || c == touching && geom.Intersects(f.geometry, o.geometry)
+	c := f.contact(o, spend)
+	return c == crossing || c == touching && spend(f.vertices()+o.vertices()) && geom.Intersects(f.geometry(), o.geometry())
 }
 
 // contact is how two boundaries meet.
@@ -69,20 +150,13 @@ const (
 	crossing
 )
 
-func (s *Shape) contact(o *Shape, spend func(int) bool) (closest contact) {
-	work := 1 + o.vertices()/32
-	for a := range s.edges {
-		if !a.meetsBox(o.Min, o.Max) {
-			continue
-		}
-		if !spend(work) {
-			return crossing
-		}
-		low, high := [2]float64{min(a[0], a[2]), min(a[1], a[3])}, [2]float64{max(a[0], a[2]), max(a[1], a[3])}
-		for b := range o.edges {
-			if !b.meetsBox(low, high) {
-				continue
-			}
+func (f *planeFigure) contact(o *planeFigure, spend func(int) bool) (closest contact) {
+	if f.index != nil { // scan the other figure, and search this one
+		f, o = o, f
+	}
+	for a := range f.edgesIn(o.Min, o.Max, spend) {
+		low, high := a.box()
+		for b := range o.edgesIn(low, high, spend) {
 			switch p, q := a.side(b[0], b[1])*a.side(b[2], b[3]), b.side(a[0], a[1])*b.side(a[2], a[3]); {
 			case p < 0 && q < 0:
 				return crossing
@@ -109,6 +183,15 @@ func (s *Shape) edges(yield func(edge) bool) {
 			}
 		}
 	}
+}
+
+func (e edge) box() (low, high [2]float64) {
+	return [2]float64{min(e[0], e[2]), min(e[1], e[3])}, [2]float64{max(e[0], e[2]), max(e[1], e[3])}
+}
+
+// hasExactly reports whether a point in e's box is on e without any rounding: at an end, or on an edge along an axis.
+func (e edge) hasExactly(x, y float64) bool {
+	return e[0] == e[2] || e[1] == e[3] || x == e[0] && y == e[1] || x == e[2] && y == e[3]
 }
 
 func (e edge) meetsBox(low, high [2]float64) bool {

@@ -22,6 +22,8 @@ type Test struct {
 
 // A figure is a Shape in the form of a geometry library. Its methods take a figure of the same type.
 type figure interface {
+	// indexEdges makes later tests visit only the edges that are near the other figure.
+	indexEdges()
 	// encloses reports whether inner is within the figure, which is a polygon.
 	encloses(inner figure, spend func(int) bool) (bool, error)
 	intersects(other figure, spend func(int) bool) bool
@@ -30,7 +32,20 @@ type figure interface {
 // NewTest returns the Test for a relation to s. The Test reports its work to spend, in units of about 100 ns. Once that
 // returns false, results are meaningless.
 func NewTest(r Relation, s *Shape, spend func(work int) bool) *Test {
-	return &Test{r, s, s.figure(), spend}
+	t := &Test{r, s, s.figure(), spend}
+	if n := s.vertices(); spend(indexWork*n) && n >= minIndexedVertices {
+		t.prepared.indexEdges()
+	}
+	return t
+}
+
+// indexWork is the work of preparing one vertex.
+const indexWork = 8
+
+// TestBytes bounds the memory of a Test for s.
+func (s *Shape) TestBytes() int {
+	const perVertex, perRing = 256, 512
+	return perVertex*s.vertices() + perRing*len(s.rings)
 }
 
 // Holds reports whether s has the relation.
@@ -40,7 +55,7 @@ func (t *Test) Holds(s *Shape) (bool, error) {
 		return t.relation == Disjoint, nil
 	case t.relation == Within && t.shape.isPoint(), t.relation == Contains && s.isPoint():
 		return false, nil
-	case !t.spend(10 + 4*s.vertices() + t.shape.vertices()/4):
+	case !t.spend(10 + 4*s.vertices() + len(t.shape.rings)/8):
 		return false, nil
 	case t.relation == Within:
 		return t.prepared.encloses(s.figure(), t.spend)
@@ -54,5 +69,5 @@ func (s *Shape) figure() figure {
 	if s.spherical {
 		return s.onSphere()
 	}
-	return &planeFigure{s, s.planar()}
+	return &planeFigure{Shape: s}
 }

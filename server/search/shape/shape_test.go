@@ -2,6 +2,7 @@ package shape
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -109,6 +110,67 @@ func TestShortcutsAgreeWithOverlay(t *testing.T) {
 		got := relations(t, a, b)
 		if strings.Contains(got, "W") != (within && !b.isPoint()) || strings.Contains(got, "I") != geom.Intersects(a.planar(), b.planar()) {
 			t.Fatalf("%s to %s: got %s", a.planar().AsText(), b.planar().AsText(), got)
+		}
+	}
+}
+
+// wavyRing returns a ring around the origin, whose radius varies by a fifth.
+func wavyRing(vertices int, radius float64) (xy [][2]float64) {
+	for i := range vertices {
+		angle := 2 * math.Pi * float64(i) / float64(vertices)
+		r := radius * (1 + math.Sin(9*angle)/5)
+		xy = append(xy, [2]float64{r * math.Cos(angle), r * math.Sin(angle)})
+	}
+	return xy
+}
+
+func mustParse(t testing.TB, spherical bool, rings ...[][2]float64) *Shape {
+	var texts []string
+	for _, ring := range rings {
+		var points []string
+		for _, p := range ring {
+			points = append(points, fmt.Sprint(p[0], p[1]))
+		}
+		texts = append(texts, "("+strings.Join(points, ",")+")")
+	}
+	wkt := "POLYGON(" + strings.Join(texts, ",") + ")"
+	if len(rings[0]) == 1 {
+		wkt = "POINT" + texts[0]
+	}
+	s, err := Parse(wkt, spherical)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// scatter returns points, and as many small triangles.
+func scatter(t testing.TB, n int, spherical bool) (shapes []*Shape) {
+	random := rand.New(rand.NewPCG(3, 4))
+	for range n {
+		x, y := 48*random.Float64()-24, 48*random.Float64()-24
+		shapes = append(shapes, mustParse(t, spherical, [][2]float64{{x, y}}), mustParse(t, spherical, [][2]float64{{x, y}, {x + 1, y}, {x, y + 1}}))
+	}
+	return shapes
+}
+
+func TestWorkHardlyGrowsWithTheQuery(t *testing.T) {
+	for _, spherical := range []bool{false, true} {
+		shapes := scatter(t, 500, spherical)
+		for r := Contains; r <= Intersects; r++ {
+			work := func(vertices int) (total int) {
+				test := NewTest(r, mustParse(t, spherical, wavyRing(vertices, 20)), func(n int) bool { total += n; return true })
+				total = 0
+				for _, s := range shapes {
+					if _, err := test.Holds(s); err != nil {
+						t.Fatal(err)
+					}
+				}
+				return total
+			}
+			if small, large := work(200), work(2000); large > 2*small {
+				t.Errorf("relation %d, spherical %v: work %d for 200 vertices, and %d for 2,000", r, spherical, small, large)
+			}
 		}
 	}
 }

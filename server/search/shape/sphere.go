@@ -2,6 +2,7 @@ package shape
 
 import (
 	"errors"
+	"iter"
 	"math"
 
 	"github.com/golang/geo/r3"
@@ -15,6 +16,59 @@ const touchDistance = 1e-13
 type sphereFigure struct {
 	rings   [][]s2.Point // closed, or one point
 	polygon *s2.Polygon  // nil for a point
+
+	index edgeIndex    // of the edges' projections; may be nil
+	axes  [2]r3.Vector // of the plane of the projections
+}
+
+// indexEdges projects the edges on the plane that touches the first vertex. A projection never moves two points apart.
+func (f *sphereFigure) indexEdges() {
+	origin := f.rings[0][0].Vector
+	f.index, f.axes = newEdgeIndex(), [2]r3.Vector{origin.Ortho(), origin.Cross(origin.Ortho())}
+	for i, ring := range f.rings {
+		for j, b := range ring[1:] {
+			low, high := f.projectedBox(ring[j], b)
+			f.index.Insert(low, high, edgePosition{int32(i), int32(j)})
+		}
+	}
+}
+
+// projectedBox returns a box around the projections of all points that touch the edge from a to b.
+func (f *sphereFigure) projectedBox(a, b s2.Point) (low, high [2]float64) {
+	margin := a.Sub(b.Vector).Norm2()/4 + 2*touchDistance // the first term bounds the distance of the arc from its chord
+	for i, axis := range f.axes {
+		p, q := a.Dot(axis), b.Dot(axis)
+		low[i], high[i] = min(p, q)-margin, max(p, q)+margin
+	}
+	return low, high
+}
+
+// edgesNear yields the ends of f's edges, but may omit those that do not touch the edge from a to b.
+func (f *sphereFigure) edgesNear(a, b s2.Point) iter.Seq2[s2.Point, s2.Point] {
+	if f.index == nil {
+		return f.edges
+	}
+	return func(yield func(c, d s2.Point) bool) {
+		low, high := f.projectedBox(a, b)
+		f.index.Search(low, high, func(_, _ [2]float64, at edgePosition) bool {
+			return yield(f.rings[at.ring][at.vertex], f.rings[at.ring][at.vertex+1])
+		})
+	}
+}
+
+// edges yields the ends of a polygon's edges, or an edge of length 0 for a point.
+func (f *sphereFigure) edges(yield func(a, b s2.Point) bool) {
+	if f.polygon == nil {
+		yield(f.rings[0][0], f.rings[0][0])
+		return
+	}
+	for _, ring := range f.rings {
+		for i, b := range ring[1:] {
+			if !yield(ring[i], b) {
+				return
+			}
+		}
+	}
 }
 
 func (s *Shape) sphereRings() [][]s2.Point {
@@ -121,23 +175,22 @@ func (f *sphereFigure) intersects(other figure, spend func(int) bool) bool {
 	case o.polygon == nil:
 		return f.polygon.ContainsPoint(o.rings[0][0]) || f.touches(o, spend)
 	}
-	return f.polygon.Intersects(o.polygon) || f.touches(o, spend) || o.touches(f, spend)
+	return f.polygon.Intersects(o.polygon) || f.touches(o, spend)
 }
 
-// touches reports whether a vertex of o is on an edge of f.
+// touches reports whether a vertex of one figure is on an edge of the other. f is a polygon.
 func (f *sphereFigure) touches(o *sphereFigure, spend func(int) bool) bool {
+	if o.index != nil { // scan the other figure, and search this one
+		f, o = o, f
+	}
 	limit := s1.ChordAngleFromAngle(touchDistance)
-	for _, ring := range f.rings {
-		for i, b := range ring[1:] {
-			for _, points := range o.rings {
-				if !spend(1 + len(points)/2) {
-					return false
-				}
-				for _, p := range points {
-					if s2.IsDistanceLess(p, ring[i], b, limit) {
-						return true
-					}
-				}
+	for a, b := range o.edges {
+		for c, d := range f.edgesNear(a, b) {
+			if !spend(1) {
+				return false
+			}
+			if s2.IsDistanceLess(a, c, d, limit) || o.polygon != nil && s2.IsDistanceLess(c, a, b, limit) {
+				return true
 			}
 		}
 	}
