@@ -12,20 +12,20 @@ import (
 	"github.com/raftkv/raftkv/server/search/ftsearch"
 )
 
-// searchCommands lists the search commands of Redis 8.8, except those that only its own nodes send.
-const searchCommands = `FT.ADD FT.AGGREGATE FT.ALIASADD FT.ALIASDEL FT.ALIASUPDATE FT.ALTER FT.CONFIG FT.CREATE FT.CURSOR FT.DEL FT.DICTADD
+// searchCommands lists the search commands of Redis 8.10, except those that only its own nodes send.
+const searchCommands = `FT.ADD FT.AGGREGATE FT.ALIASADD FT.ALIASDEL FT.ALIASLIST FT.ALIASUPDATE FT.ALTER FT.CONFIG FT.CREATE FT.CURSOR FT.DEL FT.DICTADD
 FT.DICTDEL FT.DICTDUMP FT.DROP FT.DROPINDEX FT.EXPLAIN FT.EXPLAINCLI FT.GET FT.HYBRID FT.INFO FT.MGET FT.PROFILE FT.SEARCH FT.SPELLCHECK
 FT.SUGADD FT.SUGDEL FT.SUGGET FT.SUGLEN FT.SYNDUMP FT.SYNUPDATE FT.TAGVALS FT._LIST FT._ALIASADDIFNX FT._ALIASDELIFX FT._ALTERIFNX
 FT._CREATEIFNX FT._DROPIFX FT._DROPINDEXIFX`
 
-// searchOptions lists the less common options of Redis 8.8's search commands. Each replaces the question mark in a command. What
+// searchOptions lists the less common options of Redis 8.10's search commands. Each replaces the question mark in a command. What
 // follows a slash completes the option, and is not shown.
 var searchOptions = []struct{ where, command, options string }{
 	{"`FT.CREATE`", "FT.CREATE i ? SCHEMA t TEXT", "ASYNC, INDEXALL ENABLE, MAXTEXTFIELDS, NOSCOREIDX, PAYLOAD_FIELD/ p, SKIPINITIALSCAN, TEMPORARY/ 9"},
 	{"Fields", "FT.CREATE i SCHEMA t TEXT ?", "PHONETIC/ dm:en, WITHSUFFIXTRIE, INDEXEMPTY, INDEXMISSING"},
 	{"Field types", "FT.CREATE i SCHEMA f ?", "GEO, GEOSHAPE"},
 	{"Languages", "FT.CREATE i LANGUAGE ? SCHEMA t TEXT", "arabic, armenian, basque, catalan, chinese, danish, dutch, english, finnish, french, " +
-		"german, greek, hindi, hungarian, indonesian, irish, italian, lithuanian, nepali, norwegian, portuguese, romanian, russian, " +
+		"german, greek, hindi, hungarian, indonesian, irish, italian, lithuanian, malay, nepali, norwegian, portuguese, romanian, russian, " +
 		"serbian, spanish, swedish, tagalog, tamil, turkish, yiddish"},
 	{"`FT.SEARCH`", "FT.SEARCH i * ?", "BM25STD_TANH_FACTOR/ 4, EXPANDER PHONETIC, EXPLAINSCORE/ WITHSCORES, FORMAT EXPAND, LOAD/ 1 t, PAYLOAD/ p, " +
 		"WITHCURSOR, WITHPAYLOADS, WITHRAWIDS"},
@@ -34,7 +34,7 @@ var searchOptions = []struct{ where, command, options string }{
 		"WITHSCHEMA, WITHSCORES, WITHSORTKEYS"},
 	{"Reducers", "FT.AGGREGATE i * GROUPBY 0 REDUCE ?", "COLLECT/ 3 FIELDS 1 @t, COUNT_DISTINCTISH/ 1 @t, HLL/ 1 @t, HLL_SUM/ 1 @t, RANDOM_SAMPLE/ 2 @t 1"},
 	{"Functions", "FT.AGGREGATE i * APPLY ? AS x", "case/(1,2,3), geodistance/(1,2,3,4), matched_terms/()"},
-	{"`FT.HYBRID`", "FT.HYBRID i SEARCH * VSIM @v $q PARAMS 2 q aaaa ?", "FORMAT EXPAND, NOSORT, WITHCURSOR"},
+	{"`FT.HYBRID`", "FT.HYBRID i SEARCH * VSIM @v $q PARAMS 2 q aaaa ?", "EXPLAINSCORE, FORMAT EXPAND, NOSORT, WITHCURSOR"},
 }
 
 // searchRefusals renders the commands that the server does not declare, and the options that its parsers refuse.

@@ -99,7 +99,8 @@ var (
 	elementTypes = strings.Fields("FLOAT32 FLOAT64 BFLOAT16 FLOAT16 INT8 UINT8")
 	metrics      = strings.Fields("L2 IP COSINE")
 	languages    = strings.Fields(`english arabic basque catalan chinese danish dutch finnish french german greek hindi hungarian italian
-		indonesian irish lithuanian nepali norwegian portuguese romanian russian spanish swedish tamil turkish armenian serbian yiddish tagalog`)
+		indonesian irish lithuanian nepali norwegian portuguese romanian russian spanish swedish tamil turkish armenian serbian yiddish tagalog
+		malay`)
 )
 
 var errMalformed = errors.New("they are malformed")

@@ -39,6 +39,9 @@ type gap struct {
 
 var callsCase = regexp.MustCompile(`(?i)\bcase\s*\(`)
 
+// olderLanguages maps the languages of Redis 8.10 to those that any Release has. Malay has the stemmer of Indonesian.
+var olderLanguages = map[string]string{"malay": "indonesian", "tagalog": "english"}
+
 // gaps returns the parts of d that s lacks.
 func (s Server) gaps(d *schema.Definition) (list []gap) {
 	add := func(lacks bool, g gap) {
@@ -51,6 +54,7 @@ func (s Server) gaps(d *schema.Definition) (list []gap) {
 	add(s.Release < Search82 && callsCase.MatchString(d.Filter), gap{"the function case", true})
 	add(slices.ContainsFunc(d.Synonyms(), func(s schema.Synonym) bool { return len(s.Groups) > maxGroups }), gap{"so many synonym groups", true})
 	add(d.NoFields && d.MaxTextFields, gap{"MAXTEXTFIELDS with NOFIELDS", false})
+	add(olderLanguages[d.Language] != "", gap{"LANGUAGE " + d.Language + ", which becomes " + olderLanguages[d.Language], false})
 	for _, f := range d.Fields {
 		v := f.Vector.Type
 		add(s.Release < Search28 && f.Type == schema.GeoShape, gap{"GEOSHAPE", true})

@@ -1,6 +1,7 @@
 package indexes
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -126,7 +127,7 @@ func (e encoder) index(d *schema.Definition) {
 		e.textIf(option != "", option)
 	}
 	e.Double(d.Score)
-	e.ints(slices.Index(languages, d.Language))
+	e.ints(slices.Index(languages, cmp.Or(olderLanguages[d.Language], d.Language)))
 	e.intIf(e.version >= withIndexAll, 0)
 	if d.CustomStopWords {
 		e.ints(len(d.StopWords))

@@ -31,3 +31,15 @@ func TestNewOptionsNeedTheirVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestNewLanguagesNeedTheirVersion(t *testing.T) {
+	for language, refusal := range map[string]string{
+		"indonesian": "ERR LANGUAGE indonesian is not supported", "malay": "Invalid language", "tagalog": "Invalid language",
+	} {
+		args := split("FT.CREATE i LANGUAGE " + language + " SCHEMA t TEXT")
+		if _, err := ParseCreateAt(feature.Search810-1, args); err == nil || err.Error() != refusal {
+			t.Errorf("%s before its version: got %v", language, err)
+		}
+		checkReload(t, create(t, "i LANGUAGE "+language+" SCHEMA t TEXT"))
+	}
+}

@@ -28,13 +28,22 @@ const (
 
 // languages lists the languages that search can analyze.
 var languages = []string{
-	"arabic", "chinese", "danish", "dutch", "english", "finnish", "french", "german", "hungarian", "irish", "italian", "norwegian",
-	"portuguese", "romanian", "russian", "spanish", "swedish", "tamil", "turkish",
+	"arabic", "chinese", "danish", "dutch", "english", "finnish", "french", "german", "hungarian", "indonesian", "irish", "italian",
+	"malay", "norwegian", "portuguese", "romanian", "russian", "spanish", "swedish", "tagalog", "tamil", "turkish",
 }
 
 // missingLanguages lists the other languages of Redis.
-var missingLanguages = []string{
-	"armenian", "basque", "catalan", "greek", "hindi", "indonesian", "lithuanian", "nepali", "serbian", "yiddish",
+var missingLanguages = []string{"armenian", "basque", "catalan", "greek", "hindi", "lithuanian", "nepali", "serbian", "yiddish"}
+
+// checkLanguage returns an error unless a cluster version has the language.
+func checkLanguage(language string, version uint64) error {
+	switch old := version < feature.Search810; {
+	case slices.Contains(missingLanguages, language), language == "indonesian" && old, language == "chinese" && version < feature.SearchOptions:
+		return Unsupported("LANGUAGE " + language)
+	case !slices.Contains(languages, language), (language == "malay" || language == "tagalog") && old:
+		return resp.Error("Invalid language")
+	}
+	return nil
 }
 
 // ParseCreate parses an FT.CREATE command, whose name is args[0]. It does not check the syntax of JSON paths.
@@ -57,7 +66,7 @@ func parseCreate(version uint64, args [][]byte, anyFilter bool) (*Definition, er
 	}
 	w := &Words{rest: args[1:], basic: version < feature.SearchOptions, anyFilter: anyFilter}
 	d := &Definition{Name: w.name("index"), Language: DefaultLanguage, Score: 1, StopWords: defaultStopWords}
-	for w.Len() > 0 && (d.parseRule(w) || d.parseOption(w)) {
+	for w.Len() > 0 && (d.parseRule(w, version) || d.parseOption(w)) {
 	}
 	switch {
 	case w.Len() == 0:
@@ -145,7 +154,7 @@ func (w *Words) limited(name string) string {
 }
 
 // parseRule parses an option that selects or describes documents, and reports whether there was one.
-func (d *Definition) parseRule(w *Words) bool {
+func (d *Definition) parseRule(w *Words, version uint64) bool {
 	switch {
 	case w.Accept("ON"):
 		name := w.Text("ON")
@@ -175,11 +184,8 @@ func (d *Definition) parseRule(w *Words) bool {
 	case w.acceptNew("PAYLOAD_FIELD"):
 		d.PayloadField = w.name("PAYLOAD_FIELD")
 	case w.Accept("LANGUAGE"):
-		if d.Language = lower(w.Text("LANGUAGE")); slices.Contains(missingLanguages, d.Language) || d.Language == "chinese" && w.basic {
-			w.Fail(Unsupported("LANGUAGE " + d.Language))
-		} else if !slices.Contains(languages, d.Language) {
-			w.Failf("Invalid language")
-		}
+		d.Language = lower(w.Text("LANGUAGE"))
+		w.Fail(checkLanguage(d.Language, version))
 	case w.Accept("LANGUAGE_FIELD"):
 		d.LanguageField = w.name("LANGUAGE_FIELD")
 	default:

@@ -36,3 +36,40 @@ func TestSplitChinese(t *testing.T) {
 		}
 	}
 }
+
+func TestAustronesianStems(t *testing.T) {
+	for language, stems := range map[string]map[string]string{
+		"indonesian": {
+			"baca": "membaca dibaca bacalah bacaan", "ajar": "belajar pelajaran mengajarkan", "sapu": "menyapu penyapu", "kerja": "bekerja",
+			"pukul": "memukul pukulan", "buku": "buku bukunya", "televisi": "televisi", "makan": "makan makanan",
+		},
+		"malay": {"niaga": "perniagaan berniaga", "selamat": "keselamatan selamat"},
+		"tagalog": {
+			"kain": "kain kumain kumakain kakain kinain kainin pagkain", "sulat": "sulat sumulat sinusulat sulatan nagsusulat",
+			"luto": "luto magluto nagluluto lutuin", "basa": "basa bumasa basahin nagbabasa", "bayad": "bayad bayaran magbayad",
+			"ganda": "maganda magandang pinakamaganda kagandahan", "alis": "umalis aalis", "pasok": "pasok pumasok pasukan",
+			"mata": "mata", "kanin": "kanin", "ng": "ng", "2015": "2015", "слово": "слово",
+		},
+	} {
+		for want, words := range stems {
+			for word := range strings.FieldsSeq(words) {
+				if got := StemmerFor(language).Stem(word); got != want {
+					t.Errorf("%s in %s: got %s, want %s", word, language, got, want)
+				}
+			}
+		}
+	}
+}
+
+func FuzzAustronesianStems(f *testing.F) {
+	for _, seed := range []string{"", "beaa", "maaa", "uuan", "aaang", "ñañaña", "nakikipagkaibigan"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, word string) {
+		for _, language := range []string{"malay", "tagalog"} {
+			if stem := StemmerFor(language).Stem(word); len(stem) > len(word) || stem == "" && word != "" {
+				t.Errorf("%q in %s: got %q", word, language, stem)
+			}
+		}
+	})
+}
