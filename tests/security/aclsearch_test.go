@@ -14,6 +14,7 @@ var indexed = []string{
 	"FT.CURSOR READ all 1", "FT.CURSOR DEL all 1", "FT.CREATE new SCHEMA t TAG", "FT.ALTER all SCHEMA ADD n TAG", "FT.SYNUPDATE all g a b",
 	"FT.ALIASADD mine all", "FT.ALIASUPDATE mine all", "FT.ALIASDEL alias", "FT.DROPINDEX all", "FT.DROPINDEX all DD", "FT.DROP all",
 	"RAFT.DELDOCS all 1 0", "RAFT.FENCE FT.DROPINDEX all DD", "FT.HYBRID all SEARCH * VSIM @v $q LOAD *", "FT.SYNDUMP all",
+	"FT.ALIASLIST all",
 	"FT.PROFILE all SEARCH QUERY *", "FT.SPELLCHECK all hiden", "FT.CURSOR GC all 0", "FT._CREATEIFNX new SCHEMA t TAG",
 	"FT._ALTERIFNX all SCHEMA ADD n TAG", "FT._ALIASADDIFNX mine all", "FT._ALIASDELIFX alias", "FT._DROPIFX all", "FT._DROPINDEXIFX all DD",
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema/expr"
 	"github.com/raftkv/raftkv/fsm/search/schema/filter"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -21,8 +22,8 @@ import (
 // An import may receive each change from several masters, so it succeeds if a change is already in place.
 func Commands() []command.Command {
 	list := []command.Command{
-		declFTAliasAdd, declFTAliasDel, declFTAliasUpdate, declFTAlter, declFTCreate, declFTDrop, declFTDropIndex, declFTList,
-		declFTSynDump, declFTSynUpdate, declDelDocs, declFTDictAdd, declFTDictDel, declFTDictDump,
+		declFTAliasAdd, declFTAliasDel, declFTAliasList, declFTAliasUpdate, declFTAlter, declFTCreate, declFTDrop, declFTDropIndex,
+		declFTList, declFTSynDump, declFTSynUpdate, declDelDocs, declFTDictAdd, declFTDictDel, declFTDictDump,
 	}
 	list = append(list, conditionalCommands()...)
 	for i := range list {
@@ -117,6 +118,9 @@ func createIndex(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
 	t.Spend(parseSteps(args))
 	d, err := schema.ParseCreateAt(t.ClusterVersion, args)
 	if err == nil {
+		err = checkNames(t, d.Fields)
+	}
+	if err == nil {
 		err = filter.CheckPaths(d, t.ClusterVersion)
 	}
 	if err == nil {
@@ -131,6 +135,14 @@ func createIndex(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
 		return t.Catalog(), nil
 	}
 	return nil, schema.ErrIndexExists
+}
+
+// checkNames refuses a new field without a name. The parser accepts one, because stored and imported indexes may have it.
+func checkNames(t *keyspace.Txn, added []schema.Field) error {
+	if t.ClusterVersion >= feature.Search810 && !t.Imported && slices.ContainsFunc(added, func(f schema.Field) bool { return f.Name == "" }) {
+		return resp.Error("Field name cannot be empty")
+	}
+	return nil
 }
 
 const errSkipSharded resp.Error = "ERR with several groups, SKIPINITIALSCAN is not supported"
@@ -190,7 +202,11 @@ func redefine(change func(d *schema.Definition, version uint64, args [][]byte) (
 		if command.Is(args[0], "FT.ALTER") && !admitsIndex(t) {
 			return nil, errIndexUnmeasured
 		}
+		known := len(d.Fields)
 		d, err := change(d, t.ClusterVersion, args)
+		if err == nil {
+			err = checkNames(t, d.Fields[known:])
+		}
 		if err == nil && !onlyAddsTerms(t, args) {
 			err = filter.CheckPaths(d, t.ClusterVersion)
 		}
@@ -331,4 +347,27 @@ var declFTAliasDel = command.Command{
 		return c.WithoutAlias(alias), nil
 	}),
 	Effects: asKeyless, Prefixes: readsIndexAt(1),
+}
+
+var declFTAliasList = command.Command{
+	From: feature.Search810,
+	Command: spec.Command{
+		Name: "FT.ALIASLIST", Syntax: "index", Group: spec.Search, Recategorized: alwaysOnlySearch,
+		Since: "8.10.0", Cost: "O(N) with N the number of aliases.",
+		Summary: "Returns the aliases of an index.",
+	},
+	Prefixes: readsIndexAt(1),
+	Read: func(v *keyspace.View, args command.Args, w *resp.Writer) error {
+		c, name := v.Catalog(), string(args[1])
+		if c.Get(name) == nil { // as in Redis, an alias is not resolved
+			return unknown(c, args[1], resp.Error("SEARCH_INDEX_NOT_FOUND Index not found: "+expr.Clip(name)))
+		}
+		aliases := c.Aliases(name)
+		v.Spend(command.VisitSteps * len(aliases))
+		w.Set(len(aliases))
+		for _, alias := range aliases {
+			w.BulkString(alias)
+		}
+		return nil
+	},
 }
