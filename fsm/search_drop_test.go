@@ -62,3 +62,9 @@ func TestSkippedKeysAreNoDocuments(t *testing.T) {
 	groups := newMoveRig(t)
 	groups.wantPrefix(groups.groups[0].do(create), "-ERR with several groups")
 }
+
+func TestIndexFilterClampsOffsets(t *testing.T) {
+	r := newRig(t)
+	r.do("FT.CREATE i FILTER substr(@t,-9,2)=='ab' SCHEMA t TEXT", "HSET in t abc", "HSET out t xyz")
+	r.want("the keys after a drop", r.do("FT.DROPINDEX i DD", "KEYS *"), "+OK *1 $3 out")
+}

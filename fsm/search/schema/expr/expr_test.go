@@ -52,6 +52,7 @@ func TestEval(t *testing.T) {
 		{"strlen(@n)", "Invalid type (1) for argument 0 in function 'strlen'. VALIDATE_ARG__STRING(v, 0) was false."},
 		{"contains('aaaa', 'aa')", "3"}, {"contains('ab', '')", "3"},
 		{"substr(@s, 1, 3)", "ell"}, {"substr(@s, -2, 9)", "lo"}, {"substr(@s, 1, -1)", "ell"}, {"substr(@s, 9, -9)", ""},
+		{"substr(@s, -5, 2)", "He"}, {"substr(@s, -6, 2)", ""}, {"substr(@s, -1000, 100)", ""}, {"-1 / 0", "-inf"}, {"0 / 0", "nan"},
 		{`format("%s=%s%% %s", @s, @n, NULL)`, "Hello=7% (null)"}, {"format('%s')", "Not enough arguments for format"},
 		{"split(' a, b,,c ')", "[a|b|c]"}, {"split('a;-b-', ';', '-')", "[a|b]"}, {`'it\'s'`, "it's"},
 		{"to_number('1.5') * 2", "3"}, {"to_number(@s)", "to_number: cannot convert string 'Hello'"}, {"strlen(to_str(@n))", "1"},

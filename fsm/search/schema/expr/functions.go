@@ -39,7 +39,7 @@ var functions = []function{
 	{"strlen", 1, 1, "s", 0, total(func(a []Value) Value { return NumberValue(float64(len(a[0].Text))) })},
 	{"startswith", 2, 2, "ss", 0, total(func(a []Value) Value { return boolValue(strings.HasPrefix(a[0].Text, a[1].Text)) })},
 	{"contains", 2, 2, "ss", 0, contains},
-	{"substr", 3, 3, "snn", 0, total(substr)},
+	{"substr", 3, 3, "snn", 0, substr},
 	{"format", 1, 65535, "s", 0, format},
 	{"split", 1, 3, "sss", slowWork, total(split)},
 	{"to_str", 1, 1, "", 0, total(func(a []Value) Value { return StringValue(a[0].String()) })},
@@ -171,8 +171,11 @@ func contains(ev *Evaluator, args []Value) (Value, error) {
 }
 
 // substr counts a negative offset or length from the end.
-func substr(args []Value) Value {
+func substr(ev *Evaluator, args []Value) (Value, error) {
 	s := args[0].Text
+	if math.Trunc(args[1].Number) < -float64(len(s)) && !ev.ClampOffsets {
+		return StringValue(""), nil
+	}
 	for i, arg := range args[1:] {
 		n := 0
 		if !math.IsNaN(arg.Number) {
@@ -187,7 +190,7 @@ func substr(args []Value) Value {
 			s = s[:n]
 		}
 	}
-	return StringValue(strings.Clone(s)) // the result must not keep a long string alive
+	return StringValue(strings.Clone(s)), nil // the result must not keep a long string alive
 }
 
 func format(_ *Evaluator, args []Value) (Value, error) {

@@ -43,7 +43,7 @@ type property struct {
 // New returns the Filter of d with the rules of a cluster version. Apply passes the version of its entry. An index passes
 // feature.Newest, so that its contents do not change with an upgrade.
 func New(d *schema.Definition, version uint64) *Filter {
-	f := &Filter{def: d, evaluator: expr.Evaluator{AllowMissing: version >= feature.SearchOptions}}
+	f := &Filter{def: d, evaluator: expr.Evaluator{AllowMissing: version >= feature.SearchOptions, ClampOffsets: true}}
 	if d.Filter == "" {
 		return f
 	}
