@@ -17,3 +17,11 @@ func TestCursorGCFindsNothingToDo(t *testing.T) {
 	_, c := newSearchServer(t)
 	c.roundTrip("FT.CURSOR GC idx 0\r\nFT.CURSOR GC none 0\r\n", ":0\r\n-none: no such index\r\n")
 }
+
+func TestFixedSearchSettings(t *testing.T) {
+	_, c := newSearchServer(t)
+	c.roundTrip("CONFIG SET search-_max-foreground-timeout-limit 0 search-enable-unstable-features yes search-on-timeout FAIL\r\n", "+OK\r\n")
+	c.roundTrip("FT.CONFIG GET _MAX*\r\n", "*1\r\n*2\r\n+_MAX_FOREGROUND_TIMEOUT_LIMIT\r\n$1\r\n0\r\n")
+	c.roundTrip("FT.CONFIG SET _MAX_FOREGROUND_TIMEOUT_LIMIT 9\r\n", "-ERR _MAX_FOREGROUND_TIMEOUT_LIMIT other than 0 is not supported\r\n")
+	c.roundTrip("FT.CONFIG SET ON_TIMEOUT RETURN-STRICT\r\n", "-ERR ON_TIMEOUT other than FAIL is not supported\r\n")
+}

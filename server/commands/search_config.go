@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// searchOptions maps the options of FT.CONFIG to cluster settings. ON_TIMEOUT has none, because it is always onTimeout.
+// searchOptions maps the options of FT.CONFIG to cluster settings, or to those in fixedSearchSettings.
 var searchOptions = []struct{ name, setting string }{
 	{"BM25STD_TANH_FACTOR", system.SearchTanhFactor},
 	{"DEFAULT_DIALECT", system.SearchDialect},
@@ -23,18 +23,34 @@ var searchOptions = []struct{ name, setting string }{
 	{"MAXPREFIXEXPANSIONS", system.SearchMaxPrefixExpansions},
 	{"MAXSEARCHRESULTS", system.SearchMaxResults},
 	{"MINPREFIX", system.SearchMinPrefix},
-	{"ON_TIMEOUT", ""},
+	{"ON_TIMEOUT", searchOnTimeout},
 	{"TIMEOUT", system.SearchTimeout},
+	{"_MAX_FOREGROUND_TIMEOUT_LIMIT", searchForegroundLimit},
 }
 
-// onTimeout is Redis's name for what a query does at its timeout: it fails, and never returns a partial result.
-const onTimeout = "fail"
+const (
+	searchOnTimeout        = "search-on-timeout"
+	searchForegroundLimit  = "search-_max-foreground-timeout-limit"
+	searchUnstableFeatures = "search-enable-unstable-features"
+)
 
-func checkOnTimeout(_ caller, value string) (func(), error) {
-	if !strings.EqualFold(value, onTimeout) {
-		return nil, settings.Error("only fail is supported")
+// fixedSearchSettings holds the settings of Redis for which only one value describes RaftKV.
+var fixedSearchSettings = map[string]string{
+	searchOnTimeout:        "fail", // a query never returns a partial result
+	searchForegroundLimit:  "0",    // no query runs on a thread that other clients need
+	searchUnstableFeatures: "yes",  // COLLECT needs no opt-in
+}
+
+// fixedSearchParameter returns the parameter for one of fixedSearchSettings.
+func fixedSearchParameter(name string) parameter {
+	only := fixedSearchSettings[name]
+	check := func(_ caller, value string) (func(), error) {
+		if !strings.EqualFold(value, only) {
+			return nil, settings.Error("only " + only + " is supported")
+		}
+		return func() {}, nil
 	}
-	return func() {}, nil
+	return parameter{name: name, get: func(caller) string { return only }, check: check, fixed: true}
 }
 
 func declFTConfig() command {
@@ -67,10 +83,10 @@ func cmdFTConfigGet(s caller, args [][]byte, w *resp.Writer) error {
 	s.catchUp()
 	var found [][2]string
 	for _, o := range searchOptions {
-		value := onTimeout
+		value, fixed := fixedSearchSettings[o.setting]
 		if o.setting == system.SearchScorer {
 			value = schema.Scorers[s.shared.Machine.Setting(o.setting)]
-		} else if o.setting != "" {
+		} else if !fixed {
 			value = strconv.FormatInt(s.shared.Machine.Setting(o.setting), 10)
 		}
 		if glob.Match(spec.Upper(args[2]), o.name) {
@@ -95,13 +111,13 @@ func cmdFTConfigGet(s caller, args [][]byte, w *resp.Writer) error {
 func cmdFTConfigSet(s caller, args [][]byte, w *resp.Writer) error {
 	name, value := spec.Upper(args[2]), string(args[3])
 	for _, o := range searchOptions {
-		switch {
+		switch only, fixed := fixedSearchSettings[o.setting]; {
 		case o.name != name:
 			continue
-		case o.setting == "" && strings.EqualFold(value, onTimeout):
+		case fixed && strings.EqualFold(value, only):
 			return replyOKOnSuccess(w, nil)
-		case o.setting == "":
-			return schema.Unsupported("ON_TIMEOUT other than FAIL")
+		case fixed:
+			return schema.Unsupported(name + " other than " + strings.ToUpper(only))
 		case value == "-1" && strings.HasSuffix(name, "RESULTS"): // no limit
 			value = strconv.Itoa(1 << 31)
 		}
