@@ -82,7 +82,8 @@ func TestDocumentsAreDeletedInStrides(t *testing.T) {
 		lines = append(lines, fmt.Sprintf("HSET d:%d t x", i))
 	}
 	r.do(lines...)
-	r.want("another revision", r.runArgs(ddl.BeginDrop(&schema.Definition{Name: "i"})), "-"+string(ddl.ErrIndexChanged))
+	other, _ := schema.ParseCreate(words("FT.CREATE i SCHEMA other TAG"))
+	r.want("another revision", r.runArgs(ddl.BeginDrop(other)), "-"+string(ddl.ErrIndexChanged))
 	r.runArgs(ddl.BeginDrop(r.m.Catalog().Get("i")))
 	r.want("a dropped index", r.do("FT._LIST", "FT.CREATE i SCHEMA t TAG", "HSET d:7 t later"), "*1 +i -"+string(schema.ErrStillDropping)+" :0")
 	r.m = r.copy() // a snapshot keeps the drop

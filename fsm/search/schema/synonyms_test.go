@@ -35,3 +35,14 @@ func TestSynonymUpdatesKeepTheSizeExact(t *testing.T) {
 	}
 	checkReload(t, d)
 }
+
+// Log entries and other groups name a definition by its revision, so every release must compute the same.
+func TestRevisionIsStable(t *testing.T) {
+	d := create(t, "i SCHEMA t TEXT")
+	for _, terms := range []string{"g2 Car auto", "g1 x skipinitialscan car", "g3 x skipinitialscan"} {
+		d, _ = d.UpdateSynonyms(split("FT.SYNUPDATE i " + terms))
+	}
+	if got, want := fmt.Sprint(d.Revision(), d.Size()), "15635183682462623030 167"; got != want {
+		t.Errorf("got revision and size %s, want %s", got, want)
+	}
+}
