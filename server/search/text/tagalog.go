@@ -24,14 +24,14 @@ func stemTagalog(word string) string {
 	return cutTagalogSuffix(s)
 }
 
-// isRoot reports whether s is long enough for a root, apart from a suffix.
-func isRoot(s string) bool { return syllables(cutTagalogSuffix(s)) >= 2 }
-
 func cutTagalogPrefixes(s string) string {
 	for _, prefix := range tagalogPrefixes {
 		rest, ok := strings.CutPrefix(s, prefix)
-		// In kainin and pasukan, what looks like a prefix is the start of the root.
-		if ok && isRoot(rest) && syllables(cutTagalogSuffix(s))-syllables(prefix) >= 2 && !startsWithCluster(rest) {
+		switch endsWithVowel := isLatinVowel(prefix[len(prefix)-1]); {
+		case !ok || syllables(rest) < 2 || startsWithCluster(rest):
+		case strings.HasSuffix(prefix, "ag") && startsWithVowel(rest): // mag-aral has a hyphen, so maganda is ma and ganda
+		case endsWithVowel && syllables(cutTagalogSuffix(s))-syllables(prefix) < 2: // the root of pasukan is pasok
+		default:
 			return cutTagalogPrefixes(rest)
 		}
 	}
