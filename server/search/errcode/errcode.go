@@ -22,6 +22,7 @@ var codes = []struct {
 	{"SEARCH_ARG_UNRECOGNIZED", []string{"Unknown argument"}},
 	{"SEARCH_LIMIT_OVER", []string{
 		"LIMIT exceeds", "OFFSET exceeds", "The `offset` of", "Cannot sort by more", "EXPAND format requires", "Query is too ",
+		"FIELDS count must", "SORTBY exceeds", "LIMIT offset exceeds", "LIMIT count exceeds",
 	}},
 	{"SEARCH_PARAM_NOT_FOUND", []string{"Parameter not found"}},
 	{"SEARCH_PARAM_DUP", []string{"Parameter was specified twice", "Duplicate "}},
@@ -52,6 +53,7 @@ var codes = []struct {
 		"Invalid geo string", "Geo string cannot",
 		"Bad arguments for", "Need an argument for", "Need argument for", "Multiple SORTBY", "LIMIT requires", "LIMIT needs", "DIALECT ", "TIMEOUT ",
 		"FORMAT ", "ADDSCORES ", "EXPLAINSCORE ", "BM25STD_TANH_FACTOR ", "Invalid type ",
+		"Missing prefix", "Expected number of fields", "LIMIT offset must", "LIMIT count must",
 	}},
 }
 
