@@ -93,6 +93,9 @@ func TestQueriesClaimMemoryJustBeforeUse(t *testing.T) {
 	for _, line := range []string{
 		"FT.SEARCH i * NOCONTENT LIMIT 0 60000 TIMEOUT 0",
 		"FT.AGGREGATE i * GROUPBY 0 REDUCE TOLIST 1 n TIMEOUT 0",
+		"FT.AGGREGATE i * GROUPBY 0 REDUCE COLLECT 3 FIELDS 1 @n TIMEOUT 0",
+		"FT.AGGREGATE i * LOAD * GROUPBY 0 REDUCE COLLECT 10 FIELDS * DISTINCT SORTBY 2 @n DESC LIMIT 0 20000 TIMEOUT 0",
+		"FT.HYBRID i SEARCH * VSIM @v $q COMBINE RRF 2 WINDOW 20000 EXPLAINSCORE PARAMS 2 q a TIMEOUT 0",
 		"FT.HYBRID i SEARCH * VSIM @v $q COMBINE RRF 2 WINDOW 60000 PARAMS 2 q a TIMEOUT 0",
 	} {
 		j, err := r.parse(r.current(), Call{Args: argsOf(strings.Fields(line)), Authorize: func(*schema.Definition) error { return nil }})

@@ -87,6 +87,20 @@ var hybridReplies = [][2]string{
 	{bothSearches + "GROUPBY 1 @city REDUCE SUM 1 @n AS n SORTBY 2 @n DESC", "2 results [[city b n 6] [city a n 4]]"},
 	{bothSearches + "COMBINE LINEAR 4 ALPHA 1 BETA 0 LOAD 1 @n APPLY @__score*2 AS x FILTER @x>4", "1 results [[n 4 __score 3 x 6]]"},
 	{bothSearches + "LIMIT 0 0", "4 results []"},
+	{
+		bothSearches + "COMBINE RRF 4 CONSTANT 1 WINDOW 1 EXPLAINSCORE LOAD 1 @n LIMIT 0 1",
+		"2 results [[score [0.5 [final score: 0 [text: no match] + 1 / (constant 1.00 + rank 1) = 0.5 " +
+			"[[Hybrid score (RRF: window=1, constant=1.00) [text rank = <no match> [vector branch (KNN) [vector rank = 1]]]]]]] n 3]]",
+	},
+	{
+		bothSearches + "RANGE 2 RADIUS 1 COMBINE LINEAR 4 ALPHA 1 BETA 2 EXPLAINSCORE LOAD 1 @n FILTER @n==2",
+		"1 results [[score [2 [final score: 1.0000 * 1.0000 + 2.0000 * 0.5000 = 2 " +
+			"[[Hybrid score (LINEAR: alpha=1.0000, beta=2.0000, window=20) [[text contribution = 1.0000 * 1.0000 = 1.0000 " +
+			"[[Text scorer: DISMAX [normalized text score = 1.0000 DISMAX 1.00 = Weight 1.00 * Frequency 1]]]] " +
+			"[vector branch (RANGE: radius=1.0000) [matched within radius = true vector contribution = 2.0000 * 0.5000 = 1.0000 " +
+			"normalized vector score = 0.5000]]]]]]] n 2]]",
+	},
+	{bothSearches + "EXPLAINSCORE GROUPBY 1 @city", "EXPLAINSCORE is not supported with GROUPBY"},
 	{bothSearches + "LIMIT 0 1 LOAD 1 @__score COMBINE RRF 4 CONSTANT 1 WINDOW 1", "2 results [[__score 0.5]]"},
 	{"SEARCH none VSIM @v $q FILTER @city:{b} YIELD_SCORE_AS s KNN 2 K 1 LOAD 1 @n", "1 results [[s 0.5 n 2]]"},
 
