@@ -73,7 +73,7 @@ var rules = []rule{
 	{"fsm/search/ddl", []string{"fsm/command", "fsm/keyspace", "fsm/permission", "fsm/search/schema/filter", "resp", "resp/spec"}},
 	{"fsm/search/schema/filter", []string{"fsm/datatype", "fsm/document", "fsm/document/jsonpath", "fsm/keyspace", "fsm/types/hash", "resp"}},
 	{"fsm/search/schema/expr", []string{"fsm/internal/base/cfloat", "fsm/internal/base/geo", "fsm/libm", "resp"}},
-	{"fsm/search/schema", []string{"fsm/internal/base/cfloat", "resp"}},
+	{"fsm/search/schema", []string{"fsm/internal/base/cfloat", "fsm/internal/base/memo", "resp"}},
 	{"fsm/document", []string{"fsm/libm", "fsm/workmem"}},
 	{"fsm/document/jsonpath", []string{"fsm/workmem", "fsm/document", "fsm/libm"}},
 	{"fsm/rdb", []string{"fsm/workmem"}},
