@@ -39,8 +39,16 @@ type gap struct {
 
 var callsCase = regexp.MustCompile(`(?i)\bcase\s*\(`)
 
-// olderLanguages maps the languages of Redis 8.10 to those that any Release has. Malay has the stemmer of Indonesian.
-var olderLanguages = map[string]string{"malay": "indonesian", "tagalog": "english"}
+// commonLanguage replaces a language of Redis 8.10 by one that every Release has.
+func commonLanguage(language string) string {
+	switch language {
+	case "malay":
+		return "indonesian" // which has the same stemmer
+	case "tagalog":
+		return schema.DefaultLanguage
+	}
+	return language
+}
 
 // gaps returns the parts of d that s lacks.
 func (s Server) gaps(d *schema.Definition) (list []gap) {
@@ -54,7 +62,7 @@ func (s Server) gaps(d *schema.Definition) (list []gap) {
 	add(s.Release < Search82 && callsCase.MatchString(d.Filter), gap{"the function case", true})
 	add(slices.ContainsFunc(d.Synonyms(), func(s schema.Synonym) bool { return len(s.Groups) > maxGroups }), gap{"so many synonym groups", true})
 	add(d.NoFields && d.MaxTextFields, gap{"MAXTEXTFIELDS with NOFIELDS", false})
-	add(olderLanguages[d.Language] != "", gap{"LANGUAGE " + d.Language + ", which becomes " + olderLanguages[d.Language], false})
+	add(commonLanguage(d.Language) != d.Language, gap{"LANGUAGE " + d.Language + ", which becomes " + commonLanguage(d.Language), false})
 	for _, f := range d.Fields {
 		v := f.Vector.Type
 		add(s.Release < Search28 && f.Type == schema.GeoShape, gap{"GEOSHAPE", true})

@@ -1,7 +1,6 @@
 package indexes
 
 import (
-	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -127,7 +126,7 @@ func (e encoder) index(d *schema.Definition) {
 		e.textIf(option != "", option)
 	}
 	e.Double(d.Score)
-	e.ints(slices.Index(languages, cmp.Or(olderLanguages[d.Language], d.Language)))
+	e.ints(slices.Index(languages, commonLanguage(d.Language)))
 	e.intIf(e.version >= withIndexAll, 0)
 	if d.CustomStopWords {
 		e.ints(len(d.StopWords))

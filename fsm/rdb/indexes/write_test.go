@@ -190,3 +190,20 @@ func TestTranslate(t *testing.T) {
 		}
 	}
 }
+
+func TestNewLanguagesBecomeCommonOnes(t *testing.T) {
+	server := Server{Release: Search82}
+	for language, common := range map[string]string{"malay": "indonesian", "tagalog": "english"} {
+		catalog := func(language string) *schema.Catalog {
+			c, _ := schema.FromCommands([][]string{{"FT.CREATE", "i", "LANGUAGE", language, "SCHEMA", "t", "TEXT"}})
+			return c
+		}
+		c := catalog(language)
+		if got, want := indexesOf(t, fileOf(c, server), false), indexesOf(t, fileOf(catalog(common), server), false); !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %v, want %v", language, got, want)
+		}
+		if _, ok := server.Translate(schema.Args(c.Get("i").Commands()[0])); ok || len(server.Losses(c)) != 1 {
+			t.Errorf("%s: sent as a command: %t, losses: %q", language, ok, server.Losses(c))
+		}
+	}
+}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"strconv"
 	"strings"
-	"sync/atomic"
 
 	"github.com/raftkv/raftkv/fsm/wire"
 	"github.com/raftkv/raftkv/resp"
@@ -167,18 +166,17 @@ func (d *Definition) setSize(schemaSize int) error {
 	if d.size > MaxSize {
 		return errTooLarge
 	}
-	d.unshared, d.revision = perStoredByte*d.size, new(atomic.Uint64)
+	d.unshared, d.revision = perStoredByte*d.size, new(revisionCache)
 	return nil
 }
 
 // Revision returns a hash of the stored form, which identifies a definition across groups, rollbacks and restores. The
 // first call reads the whole definition, so code that runs for every change should use Equal.
 func (d *Definition) Revision() uint64 {
-	if d.revision.Load() == 0 {
+	return *d.revision.Get(struct{}{}, func() *uint64 {
 		sum := sha256.Sum256(encode(d.storedCommands()))
-		d.revision.Store(binary.BigEndian.Uint64(sum[:]))
-	}
-	return d.revision.Load()
+		return new(binary.BigEndian.Uint64(sum[:]))
+	})
 }
 
 // Equal reports whether two definitions have the same stored form.

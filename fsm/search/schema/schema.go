@@ -9,7 +9,8 @@ package schema
 
 import (
 	"strings"
-	"sync/atomic"
+
+	"github.com/raftkv/raftkv/fsm/internal/base/memo"
 )
 
 // KeyType is the type of the keys that an index covers.
@@ -68,8 +69,10 @@ type Definition struct {
 	size       int            // see Size
 	schemaSize int            // size without the synonyms
 	unshared   int            // estimates the memory that it does not share with its previous version
-	revision   *atomic.Uint64 // caches Revision; 0 until the first call
+	revision   *revisionCache // shared only with definitions of the same stored form
 }
+
+type revisionCache = memo.Last[struct{}, uint64]
 
 // Field returns the position in Fields of the field that queries call name, or -1.
 func (d *Definition) Field(name string) int {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"iter"
 	"math/bits"
-	"sort"
 	"strings"
 
 	"github.com/tidwall/btree"
@@ -100,17 +99,26 @@ func (s *synonyms) headerSize(index, group string) (size int) {
 	if first == nil || first.group != group {
 		return 0
 	}
-	groupAt := func(i int) string {
-		m, _ := s.byGroup.GetAt(i)
-		return m.group
-	}
-	start := sort.Search(s.byGroup.Len(), func(i int) bool { return groupAt(i) >= group })
-	end := sort.Search(s.byGroup.Len(), func(i int) bool { return groupAt(i) > group })
+	start, end := s.countBefore(group), s.countBefore(group+"\x00")
 	header := commandHeader(index, first)
 	for _, word := range header {
 		size += wordSize(word)
 	}
 	return size + uvarintSize(len(header)+end-start)
+}
+
+// countBefore returns the number of memberships in the groups that sort before the given one.
+func (s *synonyms) countBefore(group string) int {
+	low, high := 0, s.byGroup.Len()
+	for low < high {
+		middle := (low + high) / 2
+		if m, _ := s.byGroup.GetAt(middle); m.group < group {
+			low = middle + 1
+		} else {
+			high = middle
+		}
+	}
+	return low
 }
 
 func wordSize(word string) int { return uvarintSize(len(word)) + len(word) }

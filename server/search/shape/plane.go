@@ -11,7 +11,7 @@ import (
 type planeFigure struct {
 	*Shape
 	library *geom.Geometry // nil until geometry is called
-	index   edgeIndex      // may be nil
+	index   *edgeIndex     // may be nil
 }
 
 func (f *planeFigure) geometry() geom.Geometry {
@@ -22,22 +22,18 @@ func (f *planeFigure) geometry() geom.Geometry {
 }
 
 func (f *planeFigure) indexEdges() {
-	f.index = newEdgeIndex()
-	for i, ring := range f.rings {
-		for j := 0; 2*j+4 <= len(ring); j++ {
-			low, high := edge(ring[2*j:]).box()
-			f.index.Insert(low, high, edgePosition{int32(i), int32(j)})
-		}
-	}
+	f.index = newEdgeIndex(f.Shape, func(at edgePosition) (low, high [2]float64) { return f.edgeAt(at).box() })
 }
+
+func (s *Shape) edgeAt(at edgePosition) edge { return edge(s.rings[at.ring][2*at.vertex:]) }
 
 // edgesIn yields the edges whose boxes meet a box, and accounts for finding them.
 func (f *planeFigure) edgesIn(low, high [2]float64, spend func(int) bool) iter.Seq[edge] {
 	return func(yield func(edge) bool) {
 		switch {
 		case f.index != nil && spend(2):
-			f.index.Search(low, high, func(_, _ [2]float64, at edgePosition) bool {
-				return spend(1) && yield(edge(f.rings[at.ring][2*at.vertex:]))
+			f.index.search(low, high, func(at edgePosition) bool {
+				return spend(1) && yield(f.edgeAt(at))
 			})
 		case f.index == nil && spend(1+f.vertices()/32):
 			f.edges(func(e edge) bool { return !e.meetsBox(low, high) || yield(e) })

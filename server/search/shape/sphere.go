@@ -14,23 +14,23 @@ import (
 const touchDistance = 1e-13
 
 type sphereFigure struct {
+	shape   *Shape
 	rings   [][]s2.Point // closed, or one point
 	polygon *s2.Polygon  // nil for a point
 
-	index edgeIndex    // of the edges' projections; may be nil
+	index *edgeIndex   // of the edges' projections; may be nil
 	axes  [2]r3.Vector // of the plane of the projections
 }
 
 // indexEdges projects the edges on the plane that touches the first vertex. A projection never moves two points apart.
 func (f *sphereFigure) indexEdges() {
 	origin := f.rings[0][0].Vector
-	f.index, f.axes = newEdgeIndex(), [2]r3.Vector{origin.Ortho(), origin.Cross(origin.Ortho())}
-	for i, ring := range f.rings {
-		for j, b := range ring[1:] {
-			low, high := f.projectedBox(ring[j], b)
-			f.index.Insert(low, high, edgePosition{int32(i), int32(j)})
-		}
-	}
+	f.axes = [2]r3.Vector{origin.Ortho(), origin.Cross(origin.Ortho())}
+	f.index = newEdgeIndex(f.shape, func(at edgePosition) (low, high [2]float64) { return f.projectedBox(f.edgeAt(at)) })
+}
+
+func (f *sphereFigure) edgeAt(at edgePosition) (a, b s2.Point) {
+	return f.rings[at.ring][at.vertex], f.rings[at.ring][at.vertex+1]
 }
 
 // projectedBox returns a box around the projections of all points that touch the edge from a to b.
@@ -50,9 +50,7 @@ func (f *sphereFigure) edgesNear(a, b s2.Point) iter.Seq2[s2.Point, s2.Point] {
 	}
 	return func(yield func(c, d s2.Point) bool) {
 		low, high := f.projectedBox(a, b)
-		f.index.Search(low, high, func(_, _ [2]float64, at edgePosition) bool {
-			return yield(f.rings[at.ring][at.vertex], f.rings[at.ring][at.vertex+1])
-		})
+		f.index.search(low, high, func(at edgePosition) bool { return yield(f.edgeAt(at)) })
 	}
 }
 
@@ -82,7 +80,7 @@ func (s *Shape) sphereRings() [][]s2.Point {
 }
 
 func (s *Shape) onSphere() *sphereFigure {
-	f := &sphereFigure{rings: s.sphereRings()}
+	f := &sphereFigure{shape: s, rings: s.sphereRings()}
 	if s.isPoint() {
 		return f
 	}
