@@ -4,6 +4,7 @@ package sharding
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -26,5 +27,21 @@ func TestCollectAndAliasesThroughTheRouter(t *testing.T) {
 			"[1 [c [[n 0 kind k0] [n 1 kind k1]]]]")
 		c.do("FT.AGGREGATE a @n==3 GROUPBY 0 REDUCE COLLECT 3 FIELDS 1 @n REDUCE COLLECT 4 fields 1 @n distinct AS d DIALECT 2",
 			"[1 [__generated_aliascollectfields,1,n [[n 3] [n 3]] d [[n 3]]]]")
+	}
+}
+
+func TestSearchWindowOverRESP3(t *testing.T) {
+	t.Parallel()
+	r := startRouted(t, 2, 1)
+	c := dialPlain(t, r.Home.Nodes[0])
+	c.do("FT.CREATE i SCHEMA n NUMERIC; HELLO 3", "OK; [server …")
+	for n := range 5 {
+		for _, tag := range r.tags {
+			c.do(fmt.Sprintf("HSET %s%d n %[2]d", tag, n), "1")
+		}
+	}
+	c.send("FT.SEARCH i * SORTBY n LIMIT 4 2")
+	if got := c.next(); strings.Count(got, "[n ") != 2 || strings.Count(got, "[n 2]") != 2 {
+		t.Errorf("got %s, want the two documents with n 2", got)
 	}
 }
