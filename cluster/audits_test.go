@@ -18,9 +18,9 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/read"
-	"github.com/raftkv/raftkv/cluster/internal/rebuild"
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/spool"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -435,14 +435,14 @@ func testRebuildSurvivesTheLeadersDeath(t *testing.T) {
 	leader.write(t, "SET more v") // the leader continues without the third
 	eventually(t, "n2 goes on", func() bool { return nodes[1].state.Applied.Index.Load() >= leader.state.Applied.Index.Load() })
 	nodes[1].refuses(t)
-	nodes[1].rebuilder.ChunkSize = rebuild.MaxPart
+	nodes[1].rebuilder.ChunkSize = spool.MaxPart
 	heal(t, leader, nodes[1])
 	for i := range 400 {
 		if got := nodes[1].read(t, fmt.Sprintf("GET k%d", i)); !strings.HasSuffix(got, value+"\r\n") {
 			t.Fatalf("GET k%d = %.20q", i, got)
 		}
 	}
-	leftover := nodes[0].dir + "/" + strings.Replace(rebuild.Pattern, "*", "1", 1)
+	leftover := nodes[0].dir + "/" + strings.Replace(spool.Pattern, "*", "1", 1)
 	if err := os.WriteFile(leftover, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -517,7 +517,7 @@ func testRebuildRejectsCorruptCopy(t *testing.T) {
 	n2.corrupt(t)
 	offer := n1.prepareCopy(t)
 	before := n2.machine.Digest()
-	take := func(change func(*rebuild.Offer)) (*fsm.Machine, error) {
+	take := func(change func(*spool.Offer)) (*fsm.Machine, error) {
 		rb := &repair.RebuildJob{Nonce: "nonce", Ctx: background(t), From: offer}
 		change(&rb.From)
 		file, err := n2.rebuilder.Download(rb)
@@ -529,23 +529,23 @@ func testRebuildRejectsCorruptCopy(t *testing.T) {
 		return m, m.Restore(file)
 	}
 	n2.rebuilder.ChunkSize = 1000
-	for name, change := range map[string]func(*rebuild.Offer){
-		"another sum":      func(from *rebuild.Offer) { from.Sum = strings.Repeat("0", 64) },
-		"cut off":          func(from *rebuild.Offer) { from.Size /= 2 },
-		"too long":         func(from *rebuild.Offer) { from.Size++ },
-		"unknown node":     func(from *rebuild.Offer) { from.From = "n3" },
-		"of another place": func(from *rebuild.Offer) { from.Index++ },
+	for name, change := range map[string]func(*spool.Offer){
+		"another sum":      func(from *spool.Offer) { from.Sum = strings.Repeat("0", 64) },
+		"cut off":          func(from *spool.Offer) { from.Size /= 2 },
+		"too long":         func(from *spool.Offer) { from.Size++ },
+		"unknown node":     func(from *spool.Offer) { from.From = "n3" },
+		"of another place": func(from *spool.Offer) { from.Index++ },
 	} {
 		if _, err := take(change); err == nil || n2.machine.Digest() != before {
 			t.Errorf("%s: %v; changed: %v", name, err, n2.machine.Digest() != before)
 		}
 	}
-	whole, err := take(func(*rebuild.Offer) {})
+	whole, err := take(func(*spool.Offer) {})
 	if err != nil || whole.Digest() != n1.machine.Digest() {
 		t.Errorf("the whole: %v; equal: %v", err, err == nil && whole.Digest() == n1.machine.Digest())
 	}
 	n2.rebuilder.ReleaseCopy("n1", "nonce")
-	if _, err := take(func(*rebuild.Offer) {}); err == nil {
+	if _, err := take(func(*spool.Offer) {}); err == nil {
 		t.Error("what was let go still lies ready")
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/internal/rebuild"
 	"github.com/raftkv/raftkv/cluster/internal/repair"
+	"github.com/raftkv/raftkv/cluster/internal/spool"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -89,7 +89,7 @@ func testTransfersAreEncrypted(t *testing.T) {
 	}
 	file, err := n2.rebuilder.Download(&repair.RebuildJob{Nonce: "nonce", Ctx: background(t), From: n1.prepareCopy(t)})
 	must(t, err)
-	if spools, _ := filepath.Glob(filepath.Join(n1.dir, rebuild.Pattern)); len(spools) != 1 {
+	if spools, _ := filepath.Glob(filepath.Join(n1.dir, spool.Pattern)); len(spools) != 1 {
 		t.Errorf("the leader has the spools %q, want one", spools)
 	}
 	for _, tn := range nodes {

@@ -13,9 +13,9 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/internal/rebuild"
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/internal/spool"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -43,7 +43,7 @@ func (tn *testNode) gate() (asked <-chan struct{}, open chan<- struct{}) {
 }
 
 // prepareCopy copies a node's state for n2 under the nonce "nonce".
-func (tn *testNode) prepareCopy(t *testing.T) rebuild.Offer {
+func (tn *testNode) prepareCopy(t *testing.T) spool.Offer {
 	t.Helper()
 	s := tn.rebuilder.Spools.Expect("n2", "nonce")
 	tn.rebuilder.Spools.Capture("nonce", tn.machine.Snapshot)

@@ -21,11 +21,11 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/read"
-	"github.com/raftkv/raftkv/cluster/internal/rebuild"
 	"github.com/raftkv/raftkv/cluster/internal/rekey"
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/snapshot"
+	"github.com/raftkv/raftkv/cluster/internal/spool"
 	"github.com/raftkv/raftkv/cluster/internal/takeover"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/internal/write"
@@ -61,7 +61,7 @@ func (n *Node) wire() error {
 			return s.FileBytes, s.FileBytes > 0 || n.machine.TieringInEffect()
 		},
 	})
-	spools, err := rebuild.Open(rebuild.Config{
+	spools, err := spool.Open(spool.Config{
 		Node: n.cfg.NodeID, Dir: n.dir, Free: n.disk.Unreserved, Log: n.log, Ctx: n.tasks.Ctx, Spawn: n.tasks.Go,
 		Encrypt: n.cfg.Keys != nil,
 	})
@@ -268,7 +268,7 @@ func (n *Node) wireMembership(changeMu task.Mutex) {
 }
 
 // wireRepair creates the parts that persist, verify and repair the state.
-func (n *Node) wireRepair(spools *rebuild.Spools) {
+func (n *Node) wireRepair(spools *spool.Spools) {
 	*n.snapshotter = snapshot.Snapshotter{
 		State: n.state, Tasks: n.tasks, Log: n.log, Divergence: n.divergence, Peers: n.peers, Stats: n.stats,
 		Disk: n.disk.Disk, Liveness: &n.peers.Liveness, Rebuilding: func() bool { return n.rebuilder.Running() },
@@ -286,7 +286,7 @@ func (n *Node) wireRepair(spools *rebuild.Spools) {
 	n.rebuilder = &repair.Rebuilder{
 		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Book: n.book, Clock: n.clock,
 		Disk: n.disk, Divergence: n.divergence, Leadership: n.leadership, Proposer: n.proposer,
-		Reclaimer: n.reclaimer, Snapshotter: n.snapshotter, Spools: spools, ChunkSize: rebuild.MaxPart, SyncAuditLog: n.syncAuditLog,
+		Reclaimer: n.reclaimer, Snapshotter: n.snapshotter, Spools: spools, ChunkSize: spool.MaxPart, SyncAuditLog: n.syncAuditLog,
 	}
 	n.dirMonitor = &repair.DirMonitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Dir: n.dir, Leadership: n.leadership, Lifecycle: n.lifecycle,

@@ -15,9 +15,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/raftkv/raftkv/cluster/internal/rebuild"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/internal/spool"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -70,7 +70,7 @@ type Copier struct {
 	Log     *slog.Logger
 	Trans   *transport.Transport
 	Timing  replica.Timing
-	Spools  *rebuild.Spools
+	Spools  *spool.Spools
 	History History
 
 	// Eligible reports whether this node may campaign, and Electing whether it takes part in an election.
@@ -104,7 +104,7 @@ func (c *Copier) follow(ctx context.Context, id string) {
 			continue
 		}
 		switch err := c.copyFrom(ctx, id); {
-		case (errors.Is(err, errCompacted) || errors.Is(err, rebuild.ErrNoSpace)) && !warned:
+		case (errors.Is(err, errCompacted) || errors.Is(err, spool.ErrNoSpace)) && !warned:
 			warned = true
 			c.Log.Warn("cannot catch up with a voter that has a longer log but does not lead; start the missing voters", "member", id, "error", err)
 		case err != nil:

@@ -15,9 +15,9 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
-	"github.com/raftkv/raftkv/cluster/internal/rebuild"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/internal/spool"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -66,7 +66,7 @@ type Rebuilder struct {
 	Proposer    Proposer
 	Reclaimer   Reclaimer
 	Snapshotter Snapshotter
-	Spools      *rebuild.Spools
+	Spools      *spool.Spools
 
 	// SyncAuditLog precedes the storing of a snapshot at index, whose entries a restart does not replay.
 	SyncAuditLog func(ctx context.Context, index uint64)
@@ -79,7 +79,7 @@ type Rebuilder struct {
 type RebuildJob struct {
 	Nonce string
 	Ctx   context.Context
-	From  rebuild.Offer
+	From  spool.Offer
 	// Copy passes the downloaded state to the applier. Whichever goroutine swaps the pointer to nil
 	// may use the file.
 	Copy  atomic.Pointer[Copy]
@@ -367,27 +367,27 @@ func (r *Rebuilder) reload(rb *RebuildJob, file *Copy) error {
 }
 
 // HandleSpool copies the leader's state to a file for another node to fetch.
-func (r *Rebuilder) HandleSpool(ctx context.Context, req SpoolRequest) (rebuild.Offer, error) {
+func (r *Rebuilder) HandleSpool(ctx context.Context, req SpoolRequest) (spool.Offer, error) {
 	switch _, ok := r.Leadership.Serving(); {
 	case !ok:
-		return rebuild.Offer{}, api.ErrNoLeader
+		return spool.Offer{}, api.ErrNoLeader
 	case req.ID == r.State.ID || !r.State.InConfig(req.ID):
-		return rebuild.Offer{}, api.Refusef("%s leads, and %q is not another member", r.State.ID, req.ID)
+		return spool.Offer{}, api.Refusef("%s leads, and %q is not another member", r.State.ID, req.ID)
 	}
 	r.Spools.DropFor(req.ID) // the copy for an interrupted rebuild
 	size := r.Machine.Stats().Bytes
 	if err := r.Reclaimer.Reclaim(ctx, size); err != nil {
-		return rebuild.Offer{}, err
+		return spool.Offer{}, err
 	}
 	if r.Disk.Low() || r.Spools.CheckSpace(size) != nil {
-		return rebuild.Offer{}, api.Refusef("the disk of the leader, %s, has no room for the copy of its state (%d MiB) that a rebuild needs", r.State.ID, size>>20)
+		return spool.Offer{}, api.Refusef("the disk of the leader, %s, has no room for the copy of its state (%d MiB) that a rebuild needs", r.State.ID, size>>20)
 	}
 	s := r.Spools.Expect(req.ID, req.Nonce)
 	err := r.Proposer.ProposeMarker(ctx, req.Nonce, req.ID)
 	if err == nil && !s.Reached() { // the applier treated the marker as a replay
 		err = api.Refusef("%s was not ready to be copied from; run it again", r.State.ID)
 	}
-	var ready rebuild.Offer
+	var ready spool.Offer
 	if err == nil {
 		r.Log.Info("copying this node's state to rebuild another node", "rebuilds", req.ID)
 		if ready, err = s.Await(ctx); err != nil && ctx.Err() == nil {
@@ -396,7 +396,7 @@ func (r *Rebuilder) HandleSpool(ctx context.Context, req SpoolRequest) (rebuild.
 	}
 	if err != nil {
 		r.Spools.Drop(req.Nonce)
-		return rebuild.Offer{}, err
+		return spool.Offer{}, err
 	}
 	return ready, nil
 }

@@ -1,4 +1,4 @@
-package rebuild
+package spool
 
 import (
 	"errors"

@@ -1,7 +1,6 @@
-// Package rebuild spools a copy of a node's state to a file in its data directory, so that another
-// node can fetch it in parts. It does not know how the parts are sent or who
-// may request them.
-package rebuild
+// Package spool writes a copy of a node's state to a file in its data directory, so that another node can fetch it in
+// parts, and receives such copies. It does not know how the parts are sent or who may request them.
+package spool
 
 import (
 	"bufio"
