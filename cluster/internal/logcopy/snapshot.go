@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/internal/spool"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
@@ -127,43 +128,16 @@ func (c *Copier) download(ctx context.Context, id string, meta *raft.SnapshotMet
 	if err != nil {
 		return nil, err
 	}
-	if _, err := c.Spools.Receive(sink, meta.Size, &snapshotReader{ctx: ctx, trans: c.Trans, from: id, id: meta.ID, size: meta.Size}); err != nil {
+	remote := spool.NewReader(func(offset int64) ([]byte, error) {
+		if offset >= meta.Size {
+			return nil, io.EOF
+		}
+		ctx, cancel := context.WithTimeout(ctx, replica.AdminTimeout)
+		defer cancel()
+		return TopicSnapshot.Call(ctx, rpc.ByID(c.Trans), id, ChunkRequest{meta.ID, offset})
+	})
+	if _, err := c.Spools.Receive(sink, meta.Size, remote); err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
 	return sink, nil
-}
-
-// snapshotReader reads a snapshot from another voter.
-type snapshotReader struct {
-	ctx      context.Context
-	trans    *transport.Transport
-	from, id string
-	size     int64
-
-	fetched int64
-	unread  []byte
-	err     error // returned by all further reads
-}
-
-func (r *snapshotReader) Read(b []byte) (int, error) {
-	if len(r.unread) == 0 && r.err == nil {
-		r.err = r.fetch()
-	}
-	n := copy(b, r.unread)
-	r.unread = r.unread[n:]
-	return n, r.err
-}
-
-func (r *snapshotReader) fetch() error {
-	if r.fetched >= r.size {
-		return io.EOF
-	}
-	ctx, cancel := context.WithTimeout(r.ctx, replica.AdminTimeout)
-	defer cancel()
-	chunk, err := TopicSnapshot.Call(ctx, rpc.ByID(r.trans), r.from, ChunkRequest{r.id, r.fetched})
-	if err != nil {
-		return err
-	}
-	r.unread, r.fetched = chunk, r.fetched+int64(len(chunk))
-	return nil
 }

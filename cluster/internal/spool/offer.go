@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
 )
 
@@ -23,39 +22,47 @@ var ErrCorrupt = errors.New("the leader's state arrived damaged")
 // Reader returns a reader for the offered copy. It calls fetch for at most part bytes at a time,
 // and returns ErrCorrupt instead of io.EOF if the checksum does not match.
 func (o Offer) Reader(part int64, fetch func(offset, size int64) ([]byte, error)) io.Reader {
-	return &reader{offer: o, part: part, fetch: fetch, sum: sha256.New()}
-}
-
-type reader struct {
-	offer Offer
-	part  int64
-	fetch func(offset, size int64) ([]byte, error)
-	at    int64  // bytes fetched
-	rest  []byte // fetched but not yet read
-	sum   hash.Hash
-}
-
-func (r *reader) Read(b []byte) (int, error) {
-	if len(r.rest) == 0 && r.at == r.offer.Size {
-		if hex.EncodeToString(r.sum.Sum(nil)) != r.offer.Sum {
-			return 0, ErrCorrupt
+	sum := sha256.New()
+	return NewReader(func(offset int64) ([]byte, error) {
+		if offset == o.Size {
+			if hex.EncodeToString(sum.Sum(nil)) != o.Sum {
+				return nil, ErrCorrupt
+			}
+			return nil, io.EOF
 		}
-		return 0, io.EOF
-	}
-	if len(r.rest) == 0 {
-		want := min(r.part, r.offer.Size-r.at)
-		part, err := r.fetch(r.at, want)
-		if err == nil && int64(len(part)) != want {
+		want := min(part, o.Size-offset)
+		chunk, err := fetch(offset, want)
+		if err == nil && int64(len(chunk)) != want {
 			err = ErrCorrupt
 		}
 		if err != nil {
-			return 0, fmt.Errorf("%s did not send all of its state: %w", r.offer.From, err)
+			return nil, fmt.Errorf("%s did not send all of its state: %w", o.From, err)
 		}
-		r.at += want
-		r.sum.Write(part)
-		r.rest = part
+		sum.Write(chunk)
+		return chunk, nil
+	})
+}
+
+// NewReader returns a reader for a file on another node. It calls fetch for one chunk after another, until fetch returns
+// io.EOF or another error. All further reads return that error.
+func NewReader(fetch func(offset int64) ([]byte, error)) io.Reader { return &reader{fetch: fetch} }
+
+type reader struct {
+	fetch   func(offset int64) ([]byte, error)
+	fetched int64
+	unread  []byte
+	err     error
+}
+
+func (r *reader) Read(b []byte) (int, error) {
+	if len(r.unread) == 0 && r.err == nil {
+		r.unread, r.err = r.fetch(r.fetched)
+		r.fetched += int64(len(r.unread))
 	}
-	n := copy(b, r.rest)
-	r.rest = r.rest[n:]
+	if r.err != nil {
+		return 0, r.err
+	}
+	n := copy(b, r.unread)
+	r.unread = r.unread[n:]
 	return n, nil
 }
