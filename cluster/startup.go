@@ -34,14 +34,12 @@ func (n *Node) PollLeaderHints(ctx context.Context) {
 // pollHints polls one member for leader hints. The initial backoff is short because an election may
 // be in progress.
 func (n *Node) pollHints(ctx context.Context, id string) {
-	const minBackoff, maxBackoff = 5 * time.Millisecond, 100 * time.Millisecond
-	for backoff := minBackoff; ctx.Err() == nil; backoff = min(2*backoff, maxBackoff) {
+	for backoff := sleep.NewBackoff(5*time.Millisecond, 100*time.Millisecond); ctx.Err() == nil; backoff.Wait(ctx) {
 		// A removed or diverged node cannot catch up, so it keeps using the ACLs that it has.
 		if n.state.Identity().State == datadir.Left || !n.Loading() && n.divergence.IsDiverged() {
 			return
 		}
 		n.hints.Refresh(ctx, n.trans, id, n.peers.Liveness.RecordHint)
-		sleep.For(ctx, backoff)
 	}
 }
 

@@ -24,12 +24,11 @@ type acceptor struct {
 
 // run accepts connections until the listener is closed.
 func (a *acceptor) run() {
-	const maxBackoff = time.Second
-	backoff := 5 * time.Millisecond
+	backoff := sleep.NewBackoff(5*time.Millisecond, time.Second)
 	for {
 		c, err := a.listener.Accept()
 		if err == nil {
-			backoff = 5 * time.Millisecond
+			backoff.Reset()
 			a.startHandshake(rawconn.Wrap(c))
 			continue
 		}
@@ -38,10 +37,9 @@ func (a *acceptor) run() {
 		}
 		// Probably out of file descriptors, so back off.
 		a.log.Error("cannot accept a connection on the Raft port", "error", err)
-		if !sleep.For(a.node.ctx, backoff) {
+		if !backoff.Wait(a.node.ctx) {
 			return
 		}
-		backoff = min(2*backoff, maxBackoff)
 	}
 }
 

@@ -199,7 +199,7 @@ func (r *Router) homeLeader() HomeLeader {
 
 // follow joins leader, and rejoins after every failure, until ctx is done. It then passes an open feed to drain.
 func (r *Router) follow(ctx context.Context, leader HomeLeader, dial Dialer, drain func(Feed)) {
-	for delay := minRejoinDelay; ctx.Err() == nil; delay = min(2*delay, maxRejoinDelay) {
+	for backoff := sleep.NewBackoff(minRejoinDelay, maxRejoinDelay); ctx.Err() == nil; backoff.Wait(ctx) {
 		f, err := dial(ctx, leader)
 		if err == nil {
 			stop := context.AfterFunc(ctx, func() { drain(f) })
@@ -207,11 +207,10 @@ func (r *Router) follow(ctx context.Context, leader HomeLeader, dial Dialer, dra
 			stop()
 		}
 		if err == nil {
-			delay = minRejoinDelay
+			backoff.Reset()
 		} else {
 			r.home.Log.Debug("cannot join the pub/sub feed of the home group", "leader", leader.ID, "error", err)
 		}
-		sleep.For(ctx, delay)
 	}
 }
 

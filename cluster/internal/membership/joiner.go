@@ -49,7 +49,7 @@ type Joiner struct {
 func (j *Joiner) Run() {
 	j.warnIfJoinIgnored()
 	var c logadapter.Dedup
-	invited, wait := false, minJoinBackoff
+	invited, backoff := false, sleep.NewBackoff(minJoinBackoff, maxJoinBackoff)
 	for j.Tasks.Ctx.Err() == nil {
 		changed := j.State.Changed.C()
 		id := j.State.Identity()
@@ -65,8 +65,7 @@ func (j *Joiner) Run() {
 			sleep.For(j.Tasks.Ctx, inviterTimeout)
 		default:
 			j.attempt(id, &c)
-			sleep.For(j.Tasks.Ctx, wait)
-			wait = min(2*wait, maxJoinBackoff)
+			backoff.Wait(j.Tasks.Ctx)
 		}
 	}
 }

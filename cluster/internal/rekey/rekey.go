@@ -50,7 +50,7 @@ func (k *Rekeyer) Run() {
 	if k.Keys == nil || k.State.Changed.Until(ctx, func() bool { return k.State.Raft.Load() != nil }) != nil {
 		return
 	}
-	for backoff := minBackoff; ctx.Err() == nil && k.State.Identity().State != datadir.Left; {
+	for backoff := sleep.NewBackoff(minBackoff, maxBackoff); ctx.Err() == nil && k.State.Identity().State != datadir.Left; {
 		report, err := k.Dir.KeyReport(k.Keys)
 		if stale := report.Stale(); err == nil && !slices.ContainsFunc(stale, isLive) {
 			k.logResult(stale)
@@ -61,8 +61,7 @@ func (k *Rekeyer) Run() {
 		}
 		if err != nil && ctx.Err() == nil {
 			k.Log.Warn("cannot encrypt the existing data files with the first key; retrying", "error", err)
-			sleep.For(ctx, backoff)
-			backoff = min(2*backoff, maxBackoff)
+			backoff.Wait(ctx)
 		}
 		k.Tasks.Ticker.Await(ctx, checkInterval)
 	}

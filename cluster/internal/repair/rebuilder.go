@@ -118,12 +118,12 @@ func (r *Rebuilder) Rebuild(ctx context.Context, id string) error {
 
 // RestoreLostKeys rebuilds this node if it has started without its keys, and retries until that succeeds.
 func (r *Rebuilder) RestoreLostKeys() {
-	const minBackoff, maxBackoff = 250 * time.Millisecond, time.Minute
+	backoff := sleep.NewBackoff(250*time.Millisecond, time.Minute)
 	ctx := r.Tasks.Ctx
 	if r.State.Changed.Until(ctx, func() bool { return r.State.Raft.Load() != nil }) != nil {
 		return
 	}
-	for backoff := minBackoff; r.Divergence.LacksKeys() && r.Divergence.ForkIndex() == 0 && sleep.For(ctx, backoff); backoff = min(2*backoff, maxBackoff) {
+	for r.Divergence.LacksKeys() && r.Divergence.ForkIndex() == 0 && backoff.Wait(ctx) {
 		if err := r.Rebuild(ctx, ""); err != nil && ctx.Err() == nil {
 			r.Log.Warn("cannot rebuild this node yet; retrying", "error", err)
 		}

@@ -27,3 +27,21 @@ func TestFor(t *testing.T) {
 		}
 	})
 }
+
+func TestBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBackoff(time.Second, 5*time.Second)
+		for range 2 {
+			for _, want := range []time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 5 * time.Second, 5 * time.Second} {
+				if start := time.Now(); !b.Wait(t.Context()) || time.Since(start) != want {
+					t.Errorf("waited %s, want %s", time.Since(start), want)
+				}
+			}
+			b.Reset()
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		if cancel(); b.Wait(ctx) {
+			t.Error("Wait reports that a canceled context is alive")
+		}
+	})
+}
