@@ -82,15 +82,17 @@ func (n *Node) OnForward(run func(context.Context, api.Caller, [][]byte) ([]byte
 
 // Publish delivers messages to subscribers on all nodes, in a single cluster-wide order.
 func (n *Node) Publish(ctx context.Context, ms []api.Message) error {
-	return n.publisher.router.Publish(ctx, ms)
+	return n.publisher.selector.Publish(ctx, ms)
 }
 
 // Post is like Publish for one message, but does not wait for delivery.
-func (n *Node) Post(m api.Message) { n.publisher.router.Post(m) }
+func (n *Node) Post(m api.Message) { n.publisher.selector.Post(m) }
 
 // Listen waits until this node is receiving the pub/sub stream for k, so that it will see every
 // message published afterward. It gives up after a short time if there is no leader.
-func (n *Node) Listen(ctx context.Context, k api.SubscriptionKind) { n.publisher.router.Listen(ctx, k) }
+func (n *Node) Listen(ctx context.Context, k api.SubscriptionKind) {
+	n.publisher.selector.Listen(ctx, k)
+}
 
 // SetSubscribers connects the node to its clients' subscriptions. It must be called before Start.
 func (n *Node) SetSubscribers(s api.Subscribers) {

@@ -26,7 +26,7 @@ import (
 func (n *Node) registerHandlers() {
 	n.registerMembershipHandlers()
 	n.registerRepairHandlers()
-	queries := &query.Router{Self: n.cfg.NodeID, Trans: n.trans, Members: n.status.members}
+	queries := &query.Dispatcher{Self: n.cfg.NodeID, Trans: n.trans, Members: n.status.members}
 	n.trans.Handle(rpc.KindQuery, false, queries.Serve)
 	n.Queries = queries
 	n.trans.HandleFeeds(transport.Messages, func(f *transport.Feed) { n.publisher.hub.Accept(f) })

@@ -28,14 +28,14 @@ type publisher struct {
 	lifecycle  *membership.Lifecycle
 	peers      *peer.Monitor
 	hub        *broadcast.Hub
-	router     *broadcast.Router
+	selector   *broadcast.Selector
 }
 
-// initRouter creates the router for p.hub. group is Config.Group.
-func (p *publisher) initRouter(m *fsm.Machine, group string) {
-	p.router = broadcast.NewRouter(p.hub, func() *shard.State { return m.ShardsOrWaiting(group) })
-	m.OnShards(func(_, _ *shard.State) { p.router.ShardsChanged() })
-	p.trans.HandleFeeds(transport.GroupMessages, func(f *transport.Feed) { p.router.AcceptForeign(f, f.Cluster()) })
+// initSelector creates the selector for p.hub. group is Config.Group.
+func (p *publisher) initSelector(m *fsm.Machine, group string) {
+	p.selector = broadcast.NewSelector(p.hub, func() *shard.State { return m.ShardsOrWaiting(group) })
+	m.OnShards(func(_, _ *shard.State) { p.selector.ShardsChanged() })
+	p.trans.HandleFeeds(transport.GroupMessages, func(f *transport.Feed) { p.selector.AcceptForeign(f, f.Cluster()) })
 }
 
 func (p *publisher) dialHome(ctx context.Context, l broadcast.HomeLeader) (broadcast.Feed, error) {
@@ -44,13 +44,13 @@ func (p *publisher) dialHome(ctx context.Context, l broadcast.HomeLeader) (broad
 
 // run switches the hub between leading and following as this node's role changes.
 func (p *publisher) run() {
-	p.tasks.Go(func() { p.router.FollowHome(p.tasks.Ctx, p.dialHome) })
+	p.tasks.Go(func() { p.selector.FollowHome(p.tasks.Ctx, p.dialHome) })
 	defer p.hub.Leave()
 	for p.tasks.Ctx.Err() == nil {
 		changed := p.state.Changed.C()
 		switch now, stillLeads := p.role(); {
 		case stillLeads != nil:
-			p.router.Lead(now.Term, stillLeads, p.followers())
+			p.selector.Lead(now.Term, stillLeads, p.followers())
 			_ = p.state.Changed.Until(p.tasks.Ctx, func() bool { return !stillLeads() })
 			p.hub.StepDown()
 		case now.Leader != "":
@@ -104,7 +104,7 @@ func (p *publisher) exited(id string) bool {
 
 // alive implements broadcast.Options.Alive.
 func (p *publisher) alive(id string) bool {
-	return p.peers.Liveness.MayBeAlive(id) || p.router.ForeignAlive(id)
+	return p.peers.Liveness.MayBeAlive(id) || p.selector.ForeignAlive(id)
 }
 
 // inGrace reports whether a member that counts as hung keeps its feed. In an idle cluster, its last

@@ -233,8 +233,8 @@ func (n *Node) wireRequests() {
 		Deliver: func([]api.Message) {}, Listening: func() bool { return false }, Alive: n.publisher.alive,
 		Timeout: n.cfg.LeaderWait, Log: n.log,
 	})
-	n.publisher.initRouter(n.machine, n.cfg.Group)
-	n.proposer.Audience = n.publisher.router
+	n.publisher.initSelector(n.machine, n.cfg.Group)
+	n.proposer.Audience = n.publisher.selector
 }
 
 // wireMembership creates the parts that add, remove and upgrade members.

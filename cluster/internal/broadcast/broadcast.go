@@ -1,6 +1,6 @@
 // Package broadcast delivers pub/sub messages to all nodes in a total order. The leader sequences
 // the messages and sends them to each follower over a feed, and every node delivers them to its
-// subscribers. Delivery is at most once, and nothing is stored. Router extends this to the groups
+// subscribers. Delivery is at most once, and nothing is stored. Selector extends this to the groups
 // of a sharded cluster.
 //
 // A message from a script or a writing transaction is sent when its entry is applied on the leader,

@@ -23,8 +23,8 @@ const (
 	statusUnknownTopic
 )
 
-// A Router dispatches queries by topic.
-type Router struct {
+// A Dispatcher sends queries to the members, and passes those that it receives to the handler of their topic.
+type Dispatcher struct {
 	Self    string // this node's ID
 	Trans   *transport.Transport
 	Members func() []api.MemberStatus // sorted by ID
@@ -33,16 +33,16 @@ type Router struct {
 }
 
 // Handle implements api.Queries.
-func (r *Router) Handle(topic string, h api.QueryHandler) { r.handlers.Store(topic, h) }
+func (d *Dispatcher) Handle(topic string, h api.QueryHandler) { d.handlers.Store(topic, h) }
 
 // Ask implements api.Queries.
-func (r *Router) Ask(ctx context.Context, node, topic string, request []byte) api.Answer {
+func (d *Dispatcher) Ask(ctx context.Context, node, topic string, request []byte) api.Answer {
 	a := api.Answer{Node: node}
-	if node == r.Self {
-		a.Body, a.Err = r.run(ctx, topic, request)
+	if node == d.Self {
+		a.Body, a.Err = d.run(ctx, topic, request)
 		return a
 	}
-	response, err := r.Trans.Call(ctx, node, rpc.KindQuery, slices.Concat([]byte(topic+"\n"), request))
+	response, err := d.Trans.Call(ctx, node, rpc.KindQuery, slices.Concat([]byte(topic+"\n"), request))
 	switch {
 	case errors.Is(err, transport.ErrUnknownKind):
 		a.Err = api.ErrUnknownTopic
@@ -64,38 +64,38 @@ func isRefusal(err error) bool {
 }
 
 // AskAll implements api.Queries.
-func (r *Router) AskAll(ctx context.Context, topic string, request []byte) []api.Answer {
-	return r.askEach(ctx, topic, request, false)
+func (d *Dispatcher) AskAll(ctx context.Context, topic string, request []byte) []api.Answer {
+	return d.askEach(ctx, topic, request, false)
 }
 
 // AskLive implements api.Queries.
-func (r *Router) AskLive(ctx context.Context, topic string, request []byte) []api.Answer {
-	return r.askEach(ctx, topic, request, true)
+func (d *Dispatcher) AskLive(ctx context.Context, topic string, request []byte) []api.Answer {
+	return d.askEach(ctx, topic, request, true)
 }
 
-func (r *Router) askEach(ctx context.Context, topic string, request []byte, skipDown bool) []api.Answer {
-	members := r.Members()
-	if !slices.ContainsFunc(members, func(m api.MemberStatus) bool { return m.ID == r.Self }) {
-		return []api.Answer{r.Ask(ctx, r.Self, topic, request)} // a removed node has no peers
+func (d *Dispatcher) askEach(ctx context.Context, topic string, request []byte, skipDown bool) []api.Answer {
+	members := d.Members()
+	if !slices.ContainsFunc(members, func(m api.MemberStatus) bool { return m.ID == d.Self }) {
+		return []api.Answer{d.Ask(ctx, d.Self, topic, request)} // a removed node has no peers
 	}
 	answers := make([]api.Answer, len(members))
 	var wg sync.WaitGroup
 	for i, m := range members {
 		// A member that has just joined is not Alive yet, but has not missed a poll either.
-		if skipDown && m.ID != r.Self && !m.Alive && m.Missed {
+		if skipDown && m.ID != d.Self && !m.Alive && m.Missed {
 			answers[i] = api.Answer{Node: m.ID, Err: api.ErrMemberDown}
 			continue
 		}
-		wg.Go(func() { answers[i] = r.Ask(ctx, m.ID, topic, request) })
+		wg.Go(func() { answers[i] = d.Ask(ctx, m.ID, topic, request) })
 	}
 	wg.Wait()
 	return answers
 }
 
 // Serve answers a query from another member.
-func (r *Router) Serve(ctx context.Context, _ transport.Peer, request []byte) ([]byte, error) {
+func (d *Dispatcher) Serve(ctx context.Context, _ transport.Peer, request []byte) ([]byte, error) {
 	topic, body, _ := bytes.Cut(request, []byte("\n"))
-	response, err := r.run(ctx, string(topic), body)
+	response, err := d.run(ctx, string(topic), body)
 	if errors.Is(err, api.ErrUnknownTopic) {
 		return []byte{statusUnknownTopic}, nil
 	}
@@ -105,8 +105,8 @@ func (r *Router) Serve(ctx context.Context, _ transport.Peer, request []byte) ([
 	return append([]byte{statusOK}, response...), nil
 }
 
-func (r *Router) run(ctx context.Context, topic string, request []byte) ([]byte, error) {
-	h, ok := r.handlers.Load(topic)
+func (d *Dispatcher) run(ctx context.Context, topic string, request []byte) ([]byte, error) {
+	h, ok := d.handlers.Load(topic)
 	if !ok {
 		return nil, api.ErrUnknownTopic
 	}

@@ -26,7 +26,7 @@ const (
 
 // gossip spreads the directory, and hints about owners and leaders.
 type gossip struct {
-	*router
+	*messenger
 	liveness liveness
 
 	mu   sync.Mutex

@@ -68,7 +68,7 @@ type Config struct {
 
 // Coordinator implements api.Groups.
 type Coordinator struct {
-	*router
+	*messenger
 	gossip   *gossip
 	mover    *mover
 	target   *target
@@ -83,30 +83,30 @@ type Coordinator struct {
 func New(cfg Config) *Coordinator {
 	l := &local{Config: cfg}
 	cfg.Machine.OnShards(func(_, _ *shard.State) { l.changed.Broadcast() })
-	r := &router{local: l}
-	g := &gossip{router: r}
+	m := &messenger{local: l}
+	g := &gossip{messenger: m}
 	c := &Coordinator{
-		router: r, gossip: g,
-		mover:  &mover{router: r, completing: task.NewMutex()},
-		target: &target{router: r, mu: task.NewMutex()},
+		messenger: m, gossip: g,
+		mover:  &mover{messenger: m, completing: task.NewMutex()},
+		target: &target{messenger: m, mu: task.NewMutex()},
 		admin:  &admin{gossip: g, mu: task.NewMutex()},
 	}
-	handle(r, topicMap, anyGroup, g.handleMap)
-	handle(r, topicReport, anyGroup, c.handleReport)
-	handle(r, topicJoin, anyGroup, c.admin.handleJoin)
-	handle(r, topicChange, membersOnly, c.admin.handleChange)
-	handle(r, topicIsOpen, membersOnly, c.mover.handleIsOpen)
-	handle(r, topicResend, membersOnly, c.mover.handleResend)
-	handle(r, topicUpgrade, membersOnly, c.admin.handleUpgrade)
-	handle(r, topicSupport, membersOnly, c.admin.handleSupport)
-	handle(r, topicRaise, anyGroup, c.admin.handleRaise)
+	handle(m, topicMap, anyGroup, g.handleMap)
+	handle(m, topicReport, anyGroup, c.handleReport)
+	handle(m, topicJoin, anyGroup, c.admin.handleJoin)
+	handle(m, topicChange, membersOnly, c.admin.handleChange)
+	handle(m, topicIsOpen, membersOnly, c.mover.handleIsOpen)
+	handle(m, topicResend, membersOnly, c.mover.handleResend)
+	handle(m, topicUpgrade, membersOnly, c.admin.handleUpgrade)
+	handle(m, topicSupport, membersOnly, c.admin.handleSupport)
+	handle(m, topicRaise, anyGroup, c.admin.handleRaise)
 	c.mover.gate = &gate{local: l, freezing: task.NewMutex()}
-	handle(r, topicHold, membersOnly, c.mover.gate.handleHold)
-	handle(r, topicStop, membersOnly, c.mover.gate.handleStop)
-	handle(r, topicSurvey, anyGroup, c.handleSurvey)
-	handle(r, topicDown, membersOnly, g.liveness.handleDown)
-	handle(r, topicUsers, anyGroup, c.admin.handleUsers)
-	r.Handle(topicStep, c.target.handleStep)
+	handle(m, topicHold, membersOnly, c.mover.gate.handleHold)
+	handle(m, topicStop, membersOnly, c.mover.gate.handleStop)
+	handle(m, topicSurvey, anyGroup, c.handleSurvey)
+	handle(m, topicDown, membersOnly, g.liveness.handleDown)
+	handle(m, topicUsers, anyGroup, c.admin.handleUsers)
+	m.Handle(topicStep, c.target.handleStep)
 	return c
 }
 

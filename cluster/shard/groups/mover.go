@@ -48,7 +48,7 @@ var (
 
 // mover is the sending side of moves.
 type mover struct {
-	*router
+	*messenger
 	gate *gate
 
 	mu     sync.Mutex

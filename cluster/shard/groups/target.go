@@ -41,7 +41,7 @@ type Headroom struct {
 
 // target is the receiving side of moves.
 type target struct {
-	*router
+	*messenger
 	mu task.Mutex // serializes the source's steps
 	// copyStamp is the stamp of the EXPECT that began the current copy. Each payload repeats it, so delayed
 	// payloads of an earlier copy of the same move are rejected. It need not be replicated, because a new

@@ -16,9 +16,9 @@ import (
 // node2, and b has another node1.
 type groupNode struct {
 	*node
-	router *Router
-	state  atomic.Pointer[shard.State]
-	full   atomic.Bool // the leader cannot queue more for this node
+	selector *Selector
+	state    atomic.Pointer[shard.State]
+	full     atomic.Bool // the leader cannot queue more for this node
 }
 
 type boundedFeed struct {
@@ -46,8 +46,8 @@ func newGroupNode(t *testing.T, group, id, otherGroup string) *groupNode {
 		w.Changed(api.Subscription{Kind: api.PatternSubscription, Name: "*", Clients: 1})
 		return func() {}
 	}
-	n.router = NewRouter(n.Hub, n.state.Load)
-	n.Alive = n.router.ForeignAlive
+	n.selector = NewSelector(n.Hub, n.state.Load)
+	n.Alive = n.selector.ForeignAlive
 	return n
 }
 
@@ -55,13 +55,13 @@ func (n *groupNode) update(change func(*shard.State)) {
 	s := *n.state.Load()
 	change(&s)
 	n.state.Store(&s)
-	n.router.ShardsChanged()
+	n.selector.ShardsChanged()
 	synctest.Wait()
 }
 
 func (n *groupNode) send(channel string, shardChannel bool, want error) {
 	n.t.Helper()
-	if err := n.router.Publish(n.t.Context(), []api.Message{{Channel: []byte(channel), Shard: shardChannel}}); !errors.Is(err, want) {
+	if err := n.selector.Publish(n.t.Context(), []api.Message{{Channel: []byte(channel), Shard: shardChannel}}); !errors.Is(err, want) {
 		n.t.Errorf("Publish(%s) = %v, want %v", channel, err, want)
 	}
 }
@@ -72,11 +72,11 @@ func withGroups(t *testing.T, f func(t *testing.T, home1, home2, b *groupNode)) 
 		t.Cleanup(func() { time.Sleep(time.Second) }) // feeds drain on the simulated clock
 		home := map[string]*groupNode{"node1": newGroupNode(t, shard.Home, "node1", "b"), "node2": newGroupNode(t, shard.Home, "node2", "b")}
 		b := newGroupNode(t, "b", "node1", shard.Home)
-		home["node1"].router.Lead(1, always, nil)
-		b.router.Lead(1, always, nil)
-		go b.router.FollowHome(t.Context(), func(_ context.Context, l HomeLeader) (Feed, error) {
+		home["node1"].selector.Lead(1, always, nil)
+		b.selector.Lead(1, always, nil)
+		go b.selector.FollowHome(t.Context(), func(_ context.Context, l HomeLeader) (Feed, error) {
 			ours, theirs := feed(b.id, l.ID)
-			go home[l.Addr].router.AcceptForeign(boundedFeed{theirs, &b.full}, "b")
+			go home[l.Addr].selector.AcceptForeign(boundedFeed{theirs, &b.full}, "b")
 			return ours, nil
 		})
 		synctest.Wait()
@@ -89,7 +89,7 @@ func TestOnlyShardChannelsStayInTheirGroup(t *testing.T) {
 		home.Drop(func(string) bool { return true }) // concerns only members
 		home.send("1", false, nil)
 		home.send("home", true, nil)
-		b.router.Post(api.Message{Channel: []byte("2")})
+		b.selector.Post(api.Message{Channel: []byte("2")})
 		b.send("3", false, nil)
 		b.send("b", true, nil)
 		home.want(t, "1=/0", "home=/0", "2=/0", "3=/0")
@@ -100,9 +100,9 @@ func TestOnlyShardChannelsStayInTheirGroup(t *testing.T) {
 func TestOtherGroupsMissNothingWhenTheHomeLeaderChanges(t *testing.T) {
 	withGroups(t, func(t *testing.T, old, next, b *groupNode) {
 		old.StepDown()
-		b.router.Post(api.Message{Channel: []byte("2")})
-		next.router.Lead(2, always, nil)
-		next.router.Post(api.Message{Channel: []byte("1")})
+		b.selector.Post(api.Message{Channel: []byte("2")})
+		next.selector.Lead(2, always, nil)
+		next.selector.Post(api.Message{Channel: []byte("1")})
 		time.Sleep(maxGrace / 2)
 		b.update(func(s *shard.State) { s.Peers = announce(shard.Home, "node2", 2) })
 		next.want(t, "1=/0", "2=/0")
@@ -114,15 +114,15 @@ func TestShardChannelsNeedNoHome(t *testing.T) {
 	withGroups(t, func(t *testing.T, home, _, b *groupNode) {
 		home.StepDown()
 		began := time.Now()
-		b.router.Listen(t.Context(), api.ShardSubscription)
+		b.selector.Listen(t.Context(), api.ShardSubscription)
 		b.send("b", true, nil)
 		if waited := time.Since(began); waited != 0 {
 			t.Errorf("waited %v for the home group", waited)
 		}
-		b.router.Post(api.Message{Channel: []byte("expires")})
+		b.selector.Post(api.Message{Channel: []byte("expires")})
 		time.Sleep(time.Second)
 		b.send("fails", false, api.ErrNoLeader)
-		home.router.Lead(1, always, nil)
+		home.selector.Lead(1, always, nil)
 		b.send("1", false, nil)
 		b.want(t, "b=/0", "1=/0")
 	})

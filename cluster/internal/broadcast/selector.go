@@ -24,10 +24,10 @@ type HomeLeader struct {
 	Term        uint64
 }
 
-// A Router selects the sequencer for each message. The leader of this node's group sequences shard
+// A Selector selects the sequencer for each message. The leader of this node's group sequences shard
 // channels, and the leader of the home group sequences all other channels. A node outside the home
 // group therefore has a second Hub, which only ever follows.
-type Router struct {
+type Selector struct {
 	// Local connects the members of this node's group. The caller makes it lead or follow.
 	Local *Hub
 
@@ -36,11 +36,11 @@ type Router struct {
 	changed task.Signal
 }
 
-// NewRouter returns a Router whose second Hub shares the callbacks of local. shards returns the
+// NewSelector returns a Selector whose second Hub shares the callbacks of local. shards returns the
 // current sharding state, which may be nil, without blocking.
-func NewRouter(local *Hub, shards func() *shard.State) *Router {
-	r := &Router{Local: local, shards: shards}
-	r.home = New(Options{
+func NewSelector(local *Hub, shards func() *shard.State) *Selector {
+	sel := &Selector{Local: local, shards: shards}
+	sel.home = New(Options{
 		Deliver:   func(ms []api.Message) { local.Deliver(ms) },
 		Listening: func() bool { return local.Listening() },
 		Watch:     func(w api.SubscriptionWatcher) func() { return local.watch(w) },
@@ -50,63 +50,63 @@ func NewRouter(local *Hub, shards func() *shard.State) *Router {
 			}
 		},
 		QueueLimit: func() int { return local.QueueLimit() },
-		Alive:      func(id string) bool { return r.ForeignAlive(foreignID(shard.Home, id)) },
+		Alive:      func(id string) bool { return sel.ForeignAlive(foreignID(shard.Home, id)) },
 		Timeout:    local.Timeout, Log: local.Log,
 	})
-	r.home.foreign = true
-	r.home.carries = func(k api.SubscriptionKind) bool { return k < api.ShardSubscription }
+	sel.home.foreign = true
+	sel.home.carries = func(k api.SubscriptionKind) bool { return k < api.ShardSubscription }
 	local.carries = func(k api.SubscriptionKind) bool { return k >= api.ShardSubscription || shards().IsHome() }
-	return r
+	return sel
 }
 
 // ShardsChanged must be called after each change to the sharding state. It never blocks.
-func (r *Router) ShardsChanged() { r.changed.Broadcast() }
+func (sel *Selector) ShardsChanged() { sel.changed.Broadcast() }
 
 // Publish is like Hub.Publish. Either all messages or none must be for shard channels.
-func (r *Router) Publish(ctx context.Context, ms []api.Message) error {
-	s := r.shards()
+func (sel *Selector) Publish(ctx context.Context, ms []api.Message) error {
+	s := sel.shards()
 	if s != nil && s.Status == shard.Retired {
 		return api.ErrRemoved
 	}
-	return r.hub(s, len(ms) == 0 || ms[0].Shard).Publish(ctx, ms)
+	return sel.hub(s, len(ms) == 0 || ms[0].Shard).Publish(ctx, ms)
 }
 
 // Post is like Hub.Post.
-func (r *Router) Post(m api.Message) { r.hub(r.shards(), m.Shard).Post(m) }
+func (sel *Selector) Post(m api.Message) { sel.hub(sel.shards(), m.Shard).Post(m) }
 
 // Listen is like Hub.Listen, for a new subscription of kind k.
-func (r *Router) Listen(ctx context.Context, k api.SubscriptionKind) {
-	r.hub(r.shards(), k == api.ShardSubscription).Listen(ctx)
+func (sel *Selector) Listen(ctx context.Context, k api.SubscriptionKind) {
+	sel.hub(sel.shards(), k == api.ShardSubscription).Listen(ctx)
 }
 
-func (r *Router) hub(s *shard.State, shardChannel bool) *Hub {
+func (sel *Selector) hub(s *shard.State, shardChannel bool) *Hub {
 	if shardChannel || s.IsHome() {
-		return r.Local
+		return sel.Local
 	}
-	return r.home
+	return sel.home
 }
 
 // BeginEntry is like Hub.BeginEntry. No leader knows the subscribers of other groups, so a sharded
 // cluster may always have some.
-func (r *Router) BeginEntry(done <-chan struct{}) (subscribers bool) {
-	return r.shards().Sharded() || r.Local.BeginEntry(done)
+func (sel *Selector) BeginEntry(done <-chan struct{}) (subscribers bool) {
+	return sel.shards().Sharded() || sel.Local.BeginEntry(done)
 }
 
 // Lead is like Hub.Lead. The leader of the home group also expects the live nodes of the other groups.
-func (r *Router) Lead(term uint64, isLeader func() bool, members []string) {
-	if r.shards().IsHome() {
-		members = slices.Concat(members, r.liveForeignNodes())
+func (sel *Selector) Lead(term uint64, isLeader func() bool, members []string) {
+	if sel.shards().IsHome() {
+		members = slices.Concat(members, sel.liveForeignNodes())
 	}
-	r.Local.Lead(term, isLeader, members)
+	sel.Local.Lead(term, isLeader, members)
 }
 
 // ForeignAlive implements Options.Alive for the nodes of other groups. A group without a leader cannot
 // report that its nodes are down, so they get the full grace period.
-func (r *Router) ForeignAlive(id string) bool { return slices.Contains(r.liveForeignNodes(), id) }
+func (sel *Selector) ForeignAlive(id string) bool { return slices.Contains(sel.liveForeignNodes(), id) }
 
 // liveForeignNodes returns the nodes of other groups that their leaders have not reported as down.
-func (r *Router) liveForeignNodes() (ids []string) {
-	if s := r.shards(); s.Sharded() {
+func (sel *Selector) liveForeignNodes() (ids []string) {
+	if s := sel.shards(); s.Sharded() {
 		for _, p := range s.Peers {
 			for _, n := range p.Nodes {
 				if !n.Down {
@@ -135,8 +135,8 @@ func isForeign(f Feed) bool {
 
 // AcceptForeign serves the feed of a node in the group with the given UUID, for as long as the
 // directory lists that group. Only the home group accepts such feeds.
-func (r *Router) AcceptForeign(f Feed, cluster string) {
-	group := r.groupName(cluster)
+func (sel *Selector) AcceptForeign(f Feed, cluster string) {
+	group := sel.groupName(cluster)
 	if group == "" {
 		f.Close()
 		return
@@ -144,16 +144,16 @@ func (r *Router) AcceptForeign(f Feed, cluster string) {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		defer cancel()
-		r.Local.Accept(&foreignFeed{f, group})
+		sel.Local.Accept(&foreignFeed{f, group})
 	}()
-	_ = r.changed.Until(ctx, func() bool { return r.groupName(cluster) != group })
+	_ = sel.changed.Until(ctx, func() bool { return sel.groupName(cluster) != group })
 	f.Close()
 	<-ctx.Done()
 }
 
 // groupName returns the name of the group with the given UUID, or "" if it may not follow this node.
-func (r *Router) groupName(cluster string) string {
-	if s := r.shards(); s.Sharded() && s.IsHome() {
+func (sel *Selector) groupName(cluster string) string {
+	if s := sel.shards(); s.Sharded() && s.IsHome() {
 		for _, g := range s.Groups {
 			if g.ID == cluster && g.Name != shard.Home {
 				return g.Name
@@ -169,26 +169,26 @@ type Dialer func(context.Context, HomeLeader) (Feed, error)
 // FollowHome keeps a node outside the home group connected to that group's leader until ctx is done. The
 // replicated state names the leader, and the term there never decreases, so no message of a deposed leader
 // is delivered after a message of the next leader.
-func (r *Router) FollowHome(ctx context.Context, dial Dialer) {
+func (sel *Selector) FollowHome(ctx context.Context, dial Dialer) {
 	for ctx.Err() == nil {
-		leader := r.homeLeader()
+		leader := sel.homeLeader()
 		termCtx, endTerm := context.WithCancel(ctx)
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
 			if leader.Addr != "" {
-				r.follow(termCtx, leader, dial, func(f Feed) { r.drain(ctx, f) })
+				sel.follow(termCtx, leader, dial, func(f Feed) { sel.drain(ctx, f) })
 			}
 		}()
-		_ = r.changed.Until(ctx, func() bool { return r.homeLeader() != leader })
+		_ = sel.changed.Until(ctx, func() bool { return sel.homeLeader() != leader })
 		endTerm()
 		<-ended
 	}
 }
 
 // homeLeader returns the leader that the second Hub should follow, or the zero value.
-func (r *Router) homeLeader() HomeLeader {
-	s := r.shards()
+func (sel *Selector) homeLeader() HomeLeader {
+	s := sel.shards()
 	if s.IsHome() || s.Status == shard.Retired {
 		return HomeLeader{}
 	}
@@ -198,29 +198,29 @@ func (r *Router) homeLeader() HomeLeader {
 }
 
 // follow joins leader, and rejoins after every failure, until ctx is done. It then passes an open feed to drain.
-func (r *Router) follow(ctx context.Context, leader HomeLeader, dial Dialer, drain func(Feed)) {
+func (sel *Selector) follow(ctx context.Context, leader HomeLeader, dial Dialer, drain func(Feed)) {
 	for backoff := sleep.NewBackoff(minRejoinDelay, maxRejoinDelay); ctx.Err() == nil; backoff.Wait(ctx) {
 		f, err := dial(ctx, leader)
 		if err == nil {
 			stop := context.AfterFunc(ctx, func() { drain(f) })
-			err = r.home.Follow(f, leader.Term)
+			err = sel.home.Follow(f, leader.Term)
 			stop()
 		}
 		if err == nil {
 			backoff.Reset()
 		} else {
-			r.home.Log.Debug("cannot join the pub/sub feed of the home group", "leader", leader.ID, "error", err)
+			sel.home.Log.Debug("cannot join the pub/sub feed of the home group", "leader", leader.ID, "error", err)
 		}
 	}
 }
 
 // drain is like Hub.Drain, but closes a feed that has not joined at once, because it has nothing to drain.
-func (r *Router) drain(ctx context.Context, f Feed) {
-	r.home.mu.Lock()
-	joined := r.home.uplink != nil
-	r.home.mu.Unlock()
+func (sel *Selector) drain(ctx context.Context, f Feed) {
+	sel.home.mu.Lock()
+	joined := sel.home.uplink != nil
+	sel.home.mu.Unlock()
 	if joined {
-		r.home.Drain(ctx, f)
+		sel.home.Drain(ctx, f)
 	} else {
 		f.Close()
 	}

@@ -38,7 +38,7 @@ const (
 	statusExpired        // only for a request with a Grant
 )
 
-// topicStamp requests a lease.Stamp. The router answers it itself.
+// topicStamp requests a lease.Stamp. The messenger answers it itself.
 const topicStamp = "stamp"
 
 // audience selects the callers of a topic: only the groups in the directory, or any group.
@@ -54,8 +54,8 @@ type handler struct {
 	serve    func(context.Context, header, []byte) ([]byte, error)
 }
 
-// router finds the leaders of groups and dispatches their requests.
-type router struct {
+// messenger finds the leaders of groups and dispatches their requests.
+type messenger struct {
 	*local
 	handlers  sync.Map // topic to handler
 	hints     sync.Map // group name to leaderHint
@@ -90,30 +90,30 @@ func (d *destination) advance(tried []string) {
 }
 
 // Handle implements api.GroupCalls.
-func (r *router) Handle(topic string, h api.GroupHandler) {
-	r.handlers.Store(topic, handler{membersOnly, func(ctx context.Context, from header, request []byte) ([]byte, error) {
+func (m *messenger) Handle(topic string, h api.GroupHandler) {
+	m.handlers.Store(topic, handler{membersOnly, func(ctx context.Context, from header, request []byte) ([]byte, error) {
 		return h(ctx, from.From, request)
 	}})
 }
 
 // Call implements api.GroupCalls.
-func (r *router) Call(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
-	return r.awaitLeader(ctx, func() ([]byte, error) { return r.callLeader(ctx, group, header{Topic: topic}, request) })
+func (m *messenger) Call(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
+	return m.awaitLeader(ctx, func() ([]byte, error) { return m.callLeader(ctx, group, header{Topic: topic}, request) })
 }
 
 // CallWrite implements api.Groups.
-func (r *router) CallWrite(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
-	stamp := func() ([]byte, error) { return r.callLeader(ctx, group, header{Topic: topicStamp}, nil) }
-	return r.awaitLeader(ctx, func() (response []byte, err error) {
+func (m *messenger) CallWrite(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
+	stamp := func() ([]byte, error) { return m.callLeader(ctx, group, header{Topic: topicStamp}, nil) }
+	return m.awaitLeader(ctx, func() (response []byte, err error) {
 		notSent := lease.Call(ctx, stamp, func(grant []byte) lease.Outcome {
-			response, err = r.callLeader(ctx, group, header{Topic: topic, Grant: grant}, request)
+			response, err = m.callLeader(ctx, group, header{Topic: topic, Grant: grant}, request)
 			return api.OutcomeOf(err)
 		})
 		switch {
 		case notSent == nil:
 			return response, err
 		case notSent.Error() == errOlderBinary(group).Error():
-			return r.callLeader(ctx, group, header{Topic: topic}, request)
+			return m.callLeader(ctx, group, header{Topic: topic}, request)
 		case errors.Is(notSent, api.ErrUnknownOutcome):
 			return nil, fmt.Errorf("group %s has %w that answers", group, api.ErrNoLeader)
 		}
@@ -122,9 +122,9 @@ func (r *router) CallWrite(ctx context.Context, group, topic string, request []b
 }
 
 // awaitLeader repeats a call for up to LeaderWait while it finds no leader.
-func (r *router) awaitLeader(ctx context.Context, call func() ([]byte, error)) ([]byte, error) {
+func (m *messenger) awaitLeader(ctx context.Context, call func() ([]byte, error)) ([]byte, error) {
 	const retryInterval = 50 * time.Millisecond
-	for deadline := time.Now().Add(r.LeaderWait); ; sleep.For(ctx, retryInterval) {
+	for deadline := time.Now().Add(m.LeaderWait); ; sleep.For(ctx, retryInterval) {
 		response, err := call()
 		if !errors.Is(err, api.ErrNoLeader) || ctx.Err() != nil || time.Now().After(deadline) {
 			return response, err
@@ -133,25 +133,25 @@ func (r *router) awaitLeader(ctx context.Context, call func() ([]byte, error)) (
 }
 
 // callWithTimeout is like Call, but waits for at most callTimeout.
-func (r *router) callWithTimeout(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
+func (m *messenger) callWithTimeout(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return r.Call(ctx, group, topic, request)
+	return m.Call(ctx, group, topic, request)
 }
 
 // callOnce is like callWithTimeout, but does not wait for an election.
-func (r *router) callOnce(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
+func (m *messenger) callOnce(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return r.callLeader(ctx, group, header{Topic: topic}, request)
+	return m.callLeader(ctx, group, header{Topic: topic}, request)
 }
 
 // callLeader makes one attempt to reach a group's leader, starting with the last known leader.
-func (r *router) callLeader(ctx context.Context, group string, h header, request []byte) ([]byte, error) {
-	s := r.state()
+func (m *messenger) callLeader(ctx context.Context, group string, h header, request []byte) ([]byte, error) {
+	s := m.state()
 	if group == s.Self {
-		d := &destination{name: group, id: r.Machine.ClusterID(), addrs: []string{""}}
-		return r.callNodes(ctx, d, h, request)
+		d := &destination{name: group, id: m.Machine.ClusterID(), addrs: []string{""}}
+		return m.callNodes(ctx, d, h, request)
 	}
 	peer, ok := s.Peer(group)
 	if !ok || len(peer.Nodes) == 0 {
@@ -164,29 +164,29 @@ func (r *router) callLeader(ctx context.Context, group string, h header, request
 		}
 	}
 	if group == shard.Home { // in case all its nodes have new addresses
-		d.addrs = append(d.addrs, r.Home...)
+		d.addrs = append(d.addrs, m.Home...)
 	}
-	stored, _ := r.hints.Load(group)
+	stored, _ := m.hints.Load(group)
 	if hint, _ := stored.(leaderHint); hint.id == peer.ID && hint.term == peer.Term {
 		d.next = hint.addr
 	}
-	defer func() { r.hints.Store(group, leaderHint{peer.ID, peer.Term, d.next}) }()
-	return r.callNodes(ctx, d, h, request)
+	defer func() { m.hints.Store(group, leaderHint{peer.ID, peer.Term, d.next}) }()
+	return m.callNodes(ctx, d, h, request)
 }
 
 // at returns a function like callOnce for whichever group has a node at one of addrs.
-func (r *router) at(addrs ...string) api.CallFunc {
+func (m *messenger) at(addrs ...string) api.CallFunc {
 	return func(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		return r.callNodes(ctx, &destination{name: group, addrs: addrs, next: addrs[0]}, header{Topic: topic}, request)
+		return m.callNodes(ctx, &destination{name: group, addrs: addrs, next: addrs[0]}, header{Topic: topic}, request)
 	}
 }
 
 // callNodes tries each node of d once, and follows redirects. The empty address is this node. It fills in the fields of h
 // that describe the two groups.
-func (r *router) callNodes(ctx context.Context, d *destination, h header, request []byte) ([]byte, error) {
-	h.From, h.FromID, h.ToID, h.Version = r.state().Self, r.Machine.ClusterID(), d.id, r.Machine.Version()
+func (m *messenger) callNodes(ctx context.Context, d *destination, h header, request []byte) ([]byte, error) {
+	h.From, h.FromID, h.ToID, h.Version = m.state().Self, m.Machine.ClusterID(), d.id, m.Machine.Version()
 	if d.name == shard.Home {
 		h.Author = api.AuthorOf(ctx)
 	}
@@ -201,7 +201,7 @@ func (r *router) callNodes(ctx context.Context, d *destination, h header, reques
 		addr := d.next
 		tried = append(tried, addr)
 		d.advance(tried)
-		switch response, err := r.send(ctx, addr, message); {
+		switch response, err := m.send(ctx, addr, message); {
 		case errors.Is(err, api.ErrNotSent):
 			failure = fmt.Errorf("group %s has %w, or is unreachable: %w", d.name, api.ErrNoLeader, err)
 		case err == nil && len(response) > 0 && response[0] == statusExpired:
@@ -222,16 +222,16 @@ func (r *router) callNodes(ctx context.Context, d *destination, h header, reques
 	return nil, failure
 }
 
-func (r *router) send(ctx context.Context, addr string, message []byte) ([]byte, error) {
+func (m *messenger) send(ctx context.Context, addr string, message []byte) ([]byte, error) {
 	if addr == "" {
-		return r.Serve(ctx, message), nil
+		return m.Serve(ctx, message), nil
 	}
-	return r.Send(ctx, addr, message)
+	return m.Send(ctx, addr, message)
 }
 
 // Serve answers a message from Config.Send.
-func (r *router) Serve(ctx context.Context, message []byte) []byte {
-	response, err := r.dispatch(ctx, message)
+func (m *messenger) Serve(ctx context.Context, message []byte) []byte {
+	response, err := m.dispatch(ctx, message)
 	switch moved, isMoved := errors.AsType[*api.NotLeaderError](err); {
 	case err == nil:
 		return append([]byte{statusOK}, response...)
@@ -247,16 +247,16 @@ func (r *router) Serve(ctx context.Context, message []byte) []byte {
 	return append([]byte{statusRefused}, err.Error()...)
 }
 
-func (r *router) dispatch(ctx context.Context, message []byte) ([]byte, error) {
+func (m *messenger) dispatch(ctx context.Context, message []byte) ([]byte, error) {
 	var h header
 	head, request, _ := bytes.Cut(message, []byte("\n"))
 	if err := json.Unmarshal(head, &h); err != nil {
 		return nil, fmt.Errorf("malformed message: %w", err)
 	}
-	leader, self, _ := r.Replica.Leader()
-	_, serving := r.Replica.Serving()
-	s, id := r.state(), r.Machine.ClusterID()
-	stored, _ := r.handlers.Load(h.Topic)
+	leader, self, _ := m.Replica.Leader()
+	_, serving := m.Replica.Serving()
+	s, id := m.state(), m.Machine.ClusterID()
+	stored, _ := m.handlers.Load(h.Topic)
 	switch topic, known := stored.(handler); {
 	case h.ToID != "" && h.ToID != id, self && !serving && id != "":
 		return nil, api.ErrNoLeader
@@ -270,13 +270,13 @@ func (r *router) dispatch(ctx context.Context, message []byte) ([]byte, error) {
 		return nil, errUnknownGroup(s, h)
 	default:
 		if s.Has(h.From, h.FromID) { // follow any listed group that has upgraded
-			r.Upgrader.Allow(h.Version)
+			m.Upgrader.Allow(h.Version)
 			if h.Version >= feature.PackedTables {
-				r.unpackers.LoadOrStore(h.FromID, true)
+				m.unpackers.LoadOrStore(h.FromID, true)
 			}
 		}
 		if h.Author != nil {
-			if err := r.CheckAuthor(h.Author); err != nil {
+			if err := m.CheckAuthor(h.Author); err != nil {
 				return nil, err
 			}
 			ctx = api.WithAuthor(ctx, *h.Author)
@@ -289,9 +289,9 @@ func (r *router) dispatch(ctx context.Context, message []byte) ([]byte, error) {
 }
 
 // unpacks reports whether the group with a UUID is known to accept a shard.PackedTable.
-func (r *router) unpacks(id string) bool {
-	_, ok := r.unpackers.Load(id)
-	return ok || id == r.Machine.ClusterID() && r.Machine.Version() >= feature.PackedTables
+func (m *messenger) unpacks(id string) bool {
+	_, ok := m.unpackers.Load(id)
+	return ok || id == m.Machine.ClusterID() && m.Machine.Version() >= feature.PackedTables
 }
 
 // errOlderBinary is the error for an unknown topic. Other nodes match on its text, so it must not change.
@@ -304,8 +304,8 @@ func errUnknownGroup(s *shard.State, h header) error {
 }
 
 // handle makes serve answer a topic.
-func handle[Q, A any](r *router, topic api.Topic[Q, A], who audience, serve func(context.Context, header, Q) (A, error)) {
-	r.handlers.Store(topic.Name, handler{who, func(ctx context.Context, h header, body []byte) ([]byte, error) {
+func handle[Q, A any](m *messenger, topic api.Topic[Q, A], who audience, serve func(context.Context, header, Q) (A, error)) {
+	m.handlers.Store(topic.Name, handler{who, func(ctx context.Context, h header, body []byte) ([]byte, error) {
 		return topic.Serve(ctx, body, func(ctx context.Context, request Q) (A, error) { return serve(ctx, h, request) })
 	}})
 }
