@@ -211,7 +211,7 @@ func (p *process) run(env environment, limiter *gctune.SoftLimiter, signals, han
 // start opens and starts all components. It binds the ports first, so that a port conflict leaves
 // the disk untouched. ctx is canceled when the process exits.
 func (p *process) start(ctx context.Context) (err error) {
-	if err := datadir.CheckKeys(p.cfg.DataDir, p.keys); err != nil { // before the takeover can change anything
+	if err := datadir.CheckKeys(p.cfg.DataDir, p.keys); err != nil { // before loadRedisFiles can change anything
 		return err
 	}
 	if err := p.checkFitsWithoutTiering(); err != nil {
@@ -234,7 +234,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	if err := p.switcher().Finish(); err != nil {
 		return err
 	}
-	if err := p.takeOverRedisFiles(); err != nil {
+	if err := p.loadRedisFiles(); err != nil {
 		return err
 	}
 	if err := p.openNode(); err != nil {

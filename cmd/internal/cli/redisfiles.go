@@ -28,16 +28,16 @@ type redisFiles struct {
 	notCaughtUp error
 }
 
-// takeOverRedisFiles must be called before openNode. A signal interrupts it.
-func (p *process) takeOverRedisFiles() error {
+// loadRedisFiles must be called before openNode. A signal interrupts it.
+func (p *process) loadRedisFiles() error {
 	if !p.cfg.Redis.KeepsFiles {
 		return nil
 	}
 	ctx, stop := signalContext()
 	defer stop()
-	t := takeover{cfg: p.cfg, settings: p.settings, log: p.log, keys: p.keys, limit: p.limiter.Limit(), newScratch: p.newScratch}
-	err := t.run(ctx)
-	p.files.set = t.files
+	loader := redisLoader{cfg: p.cfg, settings: p.settings, log: p.log, keys: p.keys, limit: p.limiter.Limit(), newScratch: p.newScratch}
+	err := loader.run(ctx)
+	p.files.set = loader.files
 	return err
 }
 

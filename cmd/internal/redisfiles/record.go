@@ -26,7 +26,7 @@ type record struct {
 const WithSearch = " with search"
 
 // pending is a decision to set another server's files aside. It counts only once the data directory
-// belongs to Cluster, which makes the node's identity file the commit point of a takeover.
+// belongs to Cluster, which makes the node's identity file the commit point of loading Redis's files.
 type pending struct {
 	Cluster string   `json:"cluster"`
 	Files   []string `json:"files"` // fingerprints

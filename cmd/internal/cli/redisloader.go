@@ -32,9 +32,9 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// takeover decides, before a node opens its data directory, whether the node's data or Redis's files
+// redisLoader decides, before a node opens its data directory, whether the node's data or Redis's files
 // count, and loads the files if they do. See redisfiles/DESIGN.md.
-type takeover struct {
+type redisLoader struct {
 	cfg        *config.Config
 	settings   *settings.Settings
 	log        *slog.Logger
@@ -46,58 +46,58 @@ type takeover struct {
 }
 
 // run changes nothing if it fails.
-func (t *takeover) run(ctx context.Context) error {
-	id, err := t.identity()
+func (l *redisLoader) run(ctx context.Context) error {
+	id, err := l.identity()
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	layout := t.cfg.Redis.Files
+	layout := l.cfg.Redis.Files
 	layout.Dir = absPath(layout.Dir)
-	if t.files, err = redisfiles.Open(layout, t.cfg.DataDir, id.Cluster); err != nil {
+	if l.files, err = redisfiles.Open(layout, l.cfg.DataDir, id.Cluster); err != nil {
 		return fmt.Errorf("cannot read Redis's files: %w", err)
 	}
-	data, token := t.files.Data(), t.files.Token()
-	isNew, alone := id.NodeID == "" || id.State == datadir.Uninitialized, len(t.cfg.Join) == 0 && t.cfg.Group == ""
+	data, token := l.files.Data(), l.files.Token()
+	isNew, alone := id.NodeID == "" || id.State == datadir.Uninitialized, len(l.cfg.Join) == 0 && l.cfg.Group == ""
 	if !isNew {
-		if err := t.finishReplace(); err != nil { // after a crash
+		if err := l.finishReplace(); err != nil { // after a crash
 			return err
 		}
 	}
 	switch {
 	case isNew && alone && data.Path == "":
 		return nil
-	case isNew && alone && id.NodeID != "" && len(t.files.Changed()) == 0 && isBlank(data, t.keys): // saved before the first write
+	case isNew && alone && id.NodeID != "" && len(l.files.Changed()) == 0 && isBlank(data, l.keys): // saved before the first write
 		return nil
-	case isNew && alone && data.Stale && t.cfg.KeepData != "redis:"+token:
+	case isNew && alone && data.Stale && l.cfg.KeepData != "redis:"+token:
 		return fmt.Errorf("%s may lack the latest writes, because the node that wrote it did not stop cleanly or had peers, and %s holds no data: "+
-			"bring back that node's data directory, or load the file as it is with --keep-data redis:%s", data.Path, t.cfg.DataDir, token)
+			"bring back that node's data directory, or load the file as it is with --keep-data redis:%s", data.Path, l.cfg.DataDir, token)
 	case isNew && alone:
-		if err := t.load(ctx, data); err != nil {
+		if err := l.load(ctx, data); err != nil {
 			return err
 		}
-		return t.finishReplace()
-	case len(t.files.Changed()) == 0:
+		return l.finishReplace()
+	case len(l.files.Changed()) == 0:
 		return nil
-	case t.cfg.KeepData == "node:"+token:
-		_, err := t.files.Decide(id.Cluster, redisfiles.Data{}, "")
+	case l.cfg.KeepData == "node:"+token:
+		_, err := l.files.Decide(id.Cluster, redisfiles.Data{}, "")
 		return err
-	case t.cfg.KeepData == "redis:"+token && alone && data.Path != "":
-		if err := t.replace(ctx, data); err != nil {
+	case l.cfg.KeepData == "redis:"+token && alone && data.Path != "":
+		if err := l.replace(ctx, data); err != nil {
 			return err
 		}
-		return t.finishReplace()
+		return l.finishReplace()
 	}
-	return t.conflict(data, alone)
+	return l.conflict(data, alone)
 }
 
-func (t *takeover) identity() (datadir.Identity, error) {
-	return datadir.ReadIdentity(filepath.Join(t.cfg.DataDir, datadir.IdentityFile))
+func (l *redisLoader) identity() (datadir.Identity, error) {
+	return datadir.ReadIdentity(filepath.Join(l.cfg.DataDir, datadir.IdentityFile))
 }
 
 // conflict names both choices.
-func (t *takeover) conflict(data redisfiles.Data, alone bool) error {
-	token, behind, condition := t.files.Token(), "", ""
-	if t.files.Behind() {
+func (l *redisLoader) conflict(data redisfiles.Data, alone bool) error {
+	token, behind, condition := l.files.Token(), "", ""
+	if l.files.Behind() {
 		behind = "; the node had not left these files current, so each side may have writes that the other lacks"
 	}
 	if !alone {
@@ -105,7 +105,7 @@ func (t *takeover) conflict(data redisfiles.Data, alone bool) error {
 	}
 	return fmt.Errorf("another server has written %s, and this node does not have that data%s. Choose one; the other is kept under a new name. "+
 		"To load %s into a new cluster of one node with this node's users and settings, start once %swith --keep-data redis:%s. To continue with the data in %s, start once with --keep-data node:%[5]s",
-		strings.Join(t.files.Changed(), ", "), behind, cmp.Or(data.Path, t.files.Dir), condition, token, t.cfg.DataDir)
+		strings.Join(l.files.Changed(), ", "), behind, cmp.Or(data.Path, l.files.Dir), condition, token, l.cfg.DataDir)
 }
 
 // removeIfUnused removes a data directory that has only its lock file.
@@ -117,32 +117,32 @@ func removeIfUnused(dir string) {
 }
 
 // load initializes the data directory from data.
-func (t *takeover) load(ctx context.Context, data redisfiles.Data) error {
-	t.log.Info("loading Redis's data", "from", data.Path)
-	if t.files.AppendOnly && t.files.AOF() == "" {
-		t.log.Warn("appendonly is yes, but there is no append-only file: loading the RDB file, which Redis would ignore")
+func (l *redisLoader) load(ctx context.Context, data redisfiles.Data) error {
+	l.log.Info("loading Redis's data", "from", data.Path)
+	if l.files.AppendOnly && l.files.AOF() == "" {
+		l.log.Warn("appendonly is yes, but there is no append-only file: loading the RDB file, which Redis would ignore")
 	}
 	for _, d := range settings.InScope(settings.Inert) { // before the load, which may run out of memory
-		if warning := d.MemoryWarning(t.cfg.Ignored[d.Name]); warning != "" {
-			t.log.Warn(warning)
+		if warning := d.MemoryWarning(l.cfg.Ignored[d.Name]); warning != "" {
+			l.log.Warn(warning)
 		}
 	}
-	_, statErr := os.Lstat(t.cfg.DataDir)
+	_, statErr := os.Lstat(l.cfg.DataDir)
 	start := time.Now()
-	keys, err := t.restore(ctx, data)
+	keys, err := l.restore(ctx, data)
 	if err != nil {
 		if statErr != nil {
-			removeIfUnused(t.cfg.DataDir)
+			removeIfUnused(l.cfg.DataDir)
 		}
 		return fmt.Errorf("cannot take over Redis's data, and nothing was changed: %w", err)
 	}
 	debug.FreeOSMemory() // the node loads its own copy
-	t.log.Info("loaded Redis's data and verified it", "from", data.Path, "keys", keys, "took", time.Since(start).Round(time.Millisecond))
+	l.log.Info("loaded Redis's data and verified it", "from", data.Path, "keys", keys, "took", time.Since(start).Round(time.Millisecond))
 	return nil
 }
 
-func (t *takeover) restore(ctx context.Context, data redisfiles.Data) (keys int, err error) {
-	dir, err := offline.OpenRestore(t.cfg.DataDir, t.cfg.NodeID, usersFile, offline.StoreFormat{Log: logstore.Kind(t.cfg.LogStore), Keys: t.keys})
+func (l *redisLoader) restore(ctx context.Context, data redisfiles.Data) (keys int, err error) {
+	dir, err := offline.OpenRestore(l.cfg.DataDir, l.cfg.NodeID, usersFile, offline.StoreFormat{Log: logstore.Kind(l.cfg.LogStore), Keys: l.keys})
 	if err != nil {
 		return 0, err
 	}
@@ -151,31 +151,31 @@ func (t *takeover) restore(ctx context.Context, data redisfiles.Data) (keys int,
 	if err != nil {
 		return 0, err
 	}
-	r := newRestorer(&config.Restore{DataDir: t.cfg.DataDir, Keys: t.keys}, environment{stdout: logWriter{t.log}})
-	m.SetScratch(t.newScratch(t.cfg.DataDir))
-	r.load.ScratchDir = t.cfg.DataDir
-	if former := t.replacedDir(); former != "" {
-		if err := datadir.CheckKeys(former, t.keys); err != nil { // readFormer would take it for damage
+	r := newRestorer(&config.Restore{DataDir: l.cfg.DataDir, Keys: l.keys}, environment{stdout: logWriter{l.log}})
+	m.SetScratch(l.newScratch(l.cfg.DataDir))
+	r.load.ScratchDir = l.cfg.DataDir
+	if former := l.replacedDir(); former != "" {
+		if err := datadir.CheckKeys(former, l.keys); err != nil { // readFormer would take it for damage
 			return 0, err
 		}
-		t.former = t.readFormer(former)
+		l.former = l.readFormer(former)
 	}
-	writer, err := t.read(ctx, r, m, data)
+	writer, err := l.read(ctx, r, m, data)
 	if ctx.Err() != nil {
 		return 0, errors.New("interrupted")
 	}
 	if err != nil {
 		return 0, err
 	}
-	if err := cmp.Or(t.checkMaxMemory(m), t.checkMemoryLimit(m), r.writeUsers(m)); err != nil {
+	if err := cmp.Or(l.checkMaxMemory(m), l.checkMemoryLimit(m), r.writeUsers(m)); err != nil {
 		return 0, err
 	}
-	undo, err := t.files.Decide(dir.ClusterID(), data, writer)
+	undo, err := l.files.Decide(dir.ClusterID(), data, writer)
 	if err != nil {
 		return 0, err
 	}
 	if err := dir.Apply(m); err != nil {
-		if id, _ := t.identity(); id.Cluster != dir.ClusterID() { // a rename may take effect despite an error
+		if id, _ := l.identity(); id.Cluster != dir.ClusterID() { // a rename may take effect despite an error
 			undo()
 		}
 		return 0, err
@@ -187,20 +187,20 @@ func (t *takeover) restore(ctx context.Context, data redisfiles.Data) (keys int,
 }
 
 // read loads data into m, and returns the server that wrote it, as in redisfiles.Set.Server.
-func (t *takeover) read(ctx context.Context, r *restorer, m *fsm.Machine, data redisfiles.Data) (writer string, err error) {
+func (l *redisLoader) read(ctx context.Context, r *restorer, m *fsm.Machine, data redisfiles.Data) (writer string, err error) {
 	trial := server.New(server.Options{}, nil, fsm.New())
-	if err := trial.Configure(startupOf(t.cfg)); err != nil {
+	if err := trial.Configure(startupOf(l.cfg)); err != nil {
 		return "", err
 	}
 	// The settings decide the encodings. As after a restart, the cluster's values override the configured ones.
-	r.extras.Settings = slices.DeleteFunc(slices.Clone(trial.InitialSettings()), func(v system.Value) bool { _, ok := t.formerSetting(v.Name); return ok })
+	r.extras.Settings = slices.DeleteFunc(slices.Clone(trial.InitialSettings()), func(v system.Value) bool { _, ok := l.formerSetting(v.Name); return ok })
 	// Redis's commands may mix slots.
-	r.extras.Settings = slices.DeleteFunc(append(r.extras.Settings, t.former.Settings...), func(v system.Value) bool { return v.Name == system.CrossSlot })
-	if t.cfg.DataTiering == "yes" { // without the setting, a transaction loads a whole stream
+	r.extras.Settings = slices.DeleteFunc(append(r.extras.Settings, l.former.Settings...), func(v system.Value) bool { return v.Name == system.CrossSlot })
+	if l.cfg.DataTiering == "yes" { // without the setting, a transaction loads a whole stream
 		r.extras.Settings = slices.DeleteFunc(r.extras.Settings, func(v system.Value) bool { return v.Name == system.ColdValues })
 		r.extras.Settings = append(r.extras.Settings, system.Value{Name: system.ColdValues, N: 1})
 	}
-	hasLogin := t.cfg.RequirePass != "" || len(t.cfg.Redis.Users) > 0
+	hasLogin := l.cfg.RequirePass != "" || len(l.cfg.Redis.Users) > 0
 	r.load.OnAux = func(name, value string) {
 		writer = writerAfter(writer, name, value)
 		// As in Redis, the configuration decides. A node's file only keeps an open server from exposing its data.
@@ -210,7 +210,7 @@ func (t *takeover) read(ctx context.Context, r *restorer, m *fsm.Machine, data r
 	}
 	err = r.feed(m, func() error {
 		if data.AOF {
-			r.load.Flush, r.load.RejectTruncated = true, t.cfg.Ignored["aof-load-truncated"] == "no"
+			r.load.Flush, r.load.RejectTruncated = true, l.cfg.Ignored["aof-load-truncated"] == "no"
 			return r.load.AOF(ctx, data.Path)
 		}
 		f, err := os.Open(data.Path)
@@ -220,8 +220,8 @@ func (t *takeover) read(ctx context.Context, r *restorer, m *fsm.Machine, data r
 		defer f.Close()
 		return r.load.RDB(ctx, data.Path, io.LimitReader(f, data.Size), data.Size)
 	})
-	if err == nil && t.replacedDir() != "" {
-		err = t.inherit(r, m)
+	if err == nil && l.replacedDir() != "" {
+		err = l.inherit(r, m)
 	}
 	switch {
 	case errors.Is(err, importer.ErrIncomplete):
@@ -231,13 +231,13 @@ func (t *takeover) read(ctx context.Context, r *restorer, m *fsm.Machine, data r
 	case r.origin.Group != "":
 		return "", fmt.Errorf("%s holds only the keys of group %.32q: load it with raftkv restore", data.Path, r.origin.Group)
 	case (r.extras.UsersWithheld || r.origin.LocalLogin) && !r.hasDefaultUser() && !hasLogin:
-		t.log.Warn("the node that wrote the file had users or a password, which the file does not hold; as in Redis, only the configuration grants access")
+		l.log.Warn("the node that wrote the file had users or a password, which the file does not hold; as in Redis, only the configuration grants access")
 	}
-	if writer == "" && r.origin.Cluster == "" && data.AOF && filepath.Dir(data.Path) == t.files.Dir {
+	if writer == "" && r.origin.Cluster == "" && data.AOF && filepath.Dir(data.Path) == l.files.Dir {
 		writer = "redis 6.2" // later releases write a manifest
 	}
 	if writer == "" && data.AOF { // an AOF without a preamble does not name its writer
-		writer = writerOf(t.files.Dump())
+		writer = writerOf(l.files.Dump())
 	}
 	if writer != "" && m.Catalog() != nil {
 		writer += redisfiles.WithSearch
@@ -300,12 +300,12 @@ func isBlank(data redisfiles.Data, keys *keyring.Keyring) bool {
 
 // checkMaxMemory refuses data that the node would evict at once, because keys may take more memory
 // here than in Redis. A full cache may be slightly above its limit.
-func (t *takeover) checkMaxMemory(m *fsm.Machine) error {
-	size, limit, policy := m.Bytes(), t.settings.MaxMemory.Load(), t.settings.Policy
-	if n, ok := t.formerSetting(system.MaxMemory); ok {
+func (l *redisLoader) checkMaxMemory(m *fsm.Machine) error {
+	size, limit, policy := m.Bytes(), l.settings.MaxMemory.Load(), l.settings.Policy
+	if n, ok := l.formerSetting(system.MaxMemory); ok {
 		limit = n
 	}
-	if n, ok := t.formerSetting(system.MaxMemoryPolicy); ok {
+	if n, ok := l.formerSetting(system.MaxMemoryPolicy); ok {
 		policy = system.Policies[n]
 	}
 	if limit == 0 || size <= limit {
@@ -315,17 +315,17 @@ func (t *takeover) checkMaxMemory(m *fsm.Machine) error {
 	if policy != system.NoEviction && size-limit > limit/10 {
 		return fmt.Errorf("%s, so the node would evict keys: raise maxmemory, at least for the first start", text)
 	}
-	t.log.Warn(text + ": the node will evict keys or refuse writes that add data, as maxmemory-policy says")
+	l.log.Warn(text + ": the node will evict keys or refuse writes that add data, as maxmemory-policy says")
 	return nil
 }
 
 // checkMemoryLimit refuses data for which the node would be killed. The kernel does not enforce GOMEMLIMIT, which is the
 // limit if all of that is usable.
-func (t *takeover) checkMemoryLimit(m *fsm.Machine) error {
-	if t.cfg.DataTiering == "yes" || t.limit.Usable == t.limit.Total || m.Bytes() <= t.limit.Total {
+func (l *redisLoader) checkMemoryLimit(m *fsm.Machine) error {
+	if l.cfg.DataTiering == "yes" || l.limit.Usable == l.limit.Total || m.Bytes() <= l.limit.Total {
 		return nil
 	}
-	return fmt.Errorf("the keys use %s, but the memory limit is %s: raise it, or start with --data-tiering yes", progress.Size(m.Bytes()), progress.Size(t.limit.Total))
+	return fmt.Errorf("the keys use %s, but the memory limit is %s: raise it, or start with --data-tiering yes", progress.Size(m.Bytes()), progress.Size(l.limit.Total))
 }
 
 // logWriter logs the lines that the importer prints.
