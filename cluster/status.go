@@ -248,7 +248,7 @@ func (s *statusReporter) local() api.Local {
 		Capacity: space.Capacity, ColdRoom: s.disk.ColdRoom(),
 	}
 	l.DownVoters = s.peers.DownVoters()
-	l.DiskHung = s.disk.Hung()
+	l.DiskHung, l.InstallFailed = s.disk.Hung(), s.disk.InstallFailed()
 	l.Commits = api.Commits{Stalled: s.peers.LeaderStalled(), Stuck: s.peers.Commits.Stuck()}
 	l.Syncs.Full, l.Syncs.Partial = s.trans.Syncs()
 	r := s.state.Raft.Load()

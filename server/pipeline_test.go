@@ -119,6 +119,8 @@ func TestRefusals(t *testing.T) {
 			"+OK\r\n+PONG\r\n" + tryagain + "+PONG\r\n" + tryagain + tryagain},
 		{"also in the next batch", api.ErrNoLeader, []string{"SET bad 1", "INCR a", "WATCH a", "SET a 1", "GET a", "FLUSHALL"},
 			strings.Repeat(clusterdown, 6)},
+		{"a follower that cannot catch up", api.ErrInstallFailed, []string{"SET bad 1", "GET a"},
+			strings.Repeat("-CLUSTERDOWN This node is behind, and has failed to install the leader's snapshot; use another node\r\n", 2)},
 		{"also a transaction", api.ErrUnknownOutcome, []string{"SET bad 1", "MULTI", "INCR a", "EXEC"},
 			unknown + "+OK\r\n+QUEUED\r\n" + unknown},
 		{"moved, each with its slot", &api.NotLeaderError{Leader: node2}, []string{"SET bad 1", "GET foo", "PING", "SET {foo}1 x", "WATCH foo"},

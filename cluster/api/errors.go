@@ -15,6 +15,8 @@ var (
 	ErrNoLeader = errors.New("no leader")
 	// ErrExpired is the form of ErrNoLeader for a command whose lease has expired.
 	ErrExpired error = &UnavailableError{Err: ErrNoLeader, Cause: "the command did not reach the log in time"}
+	// ErrInstallFailed is the form of ErrNoLeader for a follower that has a leader, but cannot catch up with it.
+	ErrInstallFailed = &UnavailableError{Err: ErrNoLeader, Cause: "this node has failed to install the leader's snapshot"}
 	// ErrUnknownOutcome means that the command may have been applied, or may still be applied. But it is never applied after a
 	// write that is submitted later to any node of its group. So whoever has sent a write to another node must let its lease
 	// expire before returning this error; see package lease.

@@ -16,6 +16,7 @@ type Local struct {
 	Syncs         Syncs
 	Disk          DiskSpace
 	DiskHung      bool // a write has not returned for seconds
+	InstallFailed bool // the node has stored nothing since it failed to install a leader's snapshot
 	Commits       Commits
 	Timings       Timings
 	DownVoters    []DownVoter

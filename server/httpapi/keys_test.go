@@ -203,6 +203,7 @@ func TestErrorStatus(t *testing.T) {
 		{"wrong type", "-WRONGTYPE Operation against\r\n", nil, 409, `{"error":"WRONGTYPE Operation against"}`},
 		{"cluster down", "-CLUSTERDOWN The cluster has no leader\r\n", nil, 503, `{"error":"CLUSTERDOWN…`},
 		{"no leader", "", api.ErrNoLeader, 503, `{"error":"no leader is known…`},
+		{"failed install", "", api.ErrInstallFailed, 503, `{"error":"this node has failed to install…`},
 		{"overloaded", "", api.ErrOverloaded, 503, `…`},
 		{"unknown", "-UNKNOWN the outcome\r\n", nil, 500, `{"error":"UNKNOWN the outcome","outcome":"unknown"}`},
 		{"unknown error", "", fmt.Errorf("x: %w", api.ErrUnknownOutcome), 500, `{"error":"x: outcome unknown","outcome":"unknown"}`},

@@ -65,6 +65,8 @@ func (s *Server) fail(w http.ResponseWriter, err error) {
 		writeError(w, http.StatusNotImplemented, err.Error())
 	case errors.As(err, &down):
 		unavailable(w, down.Reason)
+	case errors.Is(err, api.ErrInstallFailed):
+		unavailable(w, api.ErrInstallFailed.Cause+"; nothing was done")
 	case errors.Is(err, api.ErrNoLeader):
 		unavailable(w, noLeaderKnown+"; nothing was done"+api.CauseSuffix(err))
 	case errors.Is(err, api.ErrOverloaded), errors.Is(err, api.ErrShutdown), errors.Is(err, api.ErrRemoved):

@@ -72,6 +72,7 @@ type Disk struct {
 	rejected atomic.Pointer[rejection] // nil if the last append succeeded
 	// snapshotRejected is set when the leader's snapshot finds no space, until a snapshot or an entry is stored.
 	snapshotRejected atomic.Bool
+	installFailed    atomic.Bool // like snapshotRejected, for a failure with any cause
 
 	measured    atomic.Pointer[Space] // at the last Measure, or nil
 	appended    atomic.Int64          // bytes that this process has added to the log
@@ -209,6 +210,7 @@ func (g *guardedLog) StoreLogs(es []*raft.Log) error {
 		g.d.truncated.Store(false)
 		g.d.rejected.Store(nil)
 		g.d.snapshotRejected.Store(false)
+		g.d.installFailed.Store(false)
 		g.d.appended.Add(int64(totalSize(es) + len(es)*entryOverhead))
 		return nil
 	case errors.Is(err, logstore.ErrNoSpace) && !g.d.truncated.Load() && !g.d.hasOwnConfiguration(es):

@@ -37,7 +37,7 @@ func (d *Disk) RejectsEntries(lastIndex uint64) bool {
 // RecordSnapshotInstall records the outcome of an attempt to install the leader's snapshot. Measure cannot detect
 // that it does not fit, because a failed attempt deletes its file.
 func (d *Disk) RecordSnapshotInstall(err error) {
-	if err == nil {
+	if d.installFailed.Store(err != nil); err == nil {
 		d.snapshotRejected.Store(false)
 		return
 	}
@@ -46,6 +46,10 @@ func (d *Disk) RecordSnapshotInstall(err error) {
 		d.snapshotRejected.Store(true)
 	}
 }
+
+// InstallFailed reports whether this node has failed to install a leader's snapshot, and has stored neither a snapshot nor
+// an entry since. Unlike the leader's count of failed transfers, this outlasts a change of leader.
+func (d *Disk) InstallFailed() bool { return d.installFailed.Load() }
 
 // recordRejection records that the append which starts at index has failed for lack of space.
 func (d *Disk) recordRejection(index uint64) {

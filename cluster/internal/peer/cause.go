@@ -12,7 +12,11 @@ func (p *Monitor) Explain(err error) error {
 	if err != api.ErrNoLeader && err != api.ErrUnknownOutcome {
 		return err
 	}
-	return &api.UnavailableError{Err: err, Cause: p.cause()}
+	cause := p.cause()
+	if err == api.ErrNoLeader && cause == api.ErrInstallFailed.Cause {
+		return api.ErrInstallFailed
+	}
+	return &api.UnavailableError{Err: err, Cause: cause}
 }
 
 func (p *Monitor) cause() string {
@@ -22,6 +26,8 @@ func (p *Monitor) cause() string {
 	switch quorum := len(voters)/2 + 1; {
 	case p.Disk.Hung():
 		return "the disk of this node does not respond"
+	case known && reached >= quorum && p.Disk.InstallFailed():
+		return api.ErrInstallFailed.Cause
 	case p.State.Applied.Overtaken.Load():
 		return "this node cannot apply log entries that other members have applied"
 	case p.State.Loading.Load() || p.State.Reloading.Load():

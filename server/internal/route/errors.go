@@ -74,6 +74,9 @@ func (r *Route) WireError(err error, key []byte) resp.Error {
 		return resp.ErrUnknown + ", because a disk is full"
 	case errors.Is(err, api.ErrUnknownOutcome):
 		return resp.ErrUnknown + resp.Error(api.CauseSuffix(err))
+	case errors.Is(err, api.ErrInstallFailed):
+		r.noteRefusal()
+		return "CLUSTERDOWN This node is behind, and has failed to install the leader's snapshot; use another node"
 	case errors.Is(err, api.ErrNoLeader):
 		r.noteRefusal()
 		return resp.ErrClusterDown + resp.Error(api.CauseSuffix(err))

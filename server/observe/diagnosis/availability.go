@@ -195,6 +195,8 @@ func (r *Report) checkMember(m *Member) {
 	case n.SlowEntry > 0:
 		add(SlowEntry, stall, " has been applying one log entry for "+seconds(n.SlowEntry),
 			"Its log names the commands. If the entry never finishes, see raftkv help poison.")
+	case n.InstallFailed && !n.Disk.Low: // checkResources reports a lack of space
+		add(Lagging, Warning, " has failed to install the leader's snapshot, and has not caught up since", "The leader tries again. If this lasts, read the log of "+m.ID+", which has the error.")
 	case m.Lag > maxLag && m.Voter && !m.Suspended:
 		add(Lagging, Warning, fmt.Sprintf(" is %d log entries behind the leader", m.Lag), "If the lag does not shrink, check its disk, CPU and network.")
 	}

@@ -118,6 +118,8 @@ func TestDiagnose(t *testing.T) {
 			c.stop(3)
 			c.node(1).Role = "follower"
 		}, Unavailable, 0, []Code{NoQuorum, NodeDown, NodeDown}, "n2 is down or cut off from n1 (connection refused).\n  Next: Start it, or read its log if it is running: it may be loading or cut off.\n"},
+		{"failed install that a new leader has not seen", 3, func(c *Cluster) { c.node(3).InstallFailed = true }, Degraded, 0, []Code{Lagging}, "n3 has failed to install the leader's snapshot"},
+		{"failed install that the leader has seen", 3, func(c *Cluster) { c.node(3).InstallFailed, c.node(1).StuckVoters = true, []string{"n3"} }, Degraded, 0, []Code{Lagging}, "n3 has failed to install"},
 		{"entries miss a voter", 3, func(c *Cluster) { c.node(1).StuckVoters = []string{"n3"} }, Degraded, 0, []Code{Lagging}, "n3 responds, but stores none of the leader's entries.\n  Next: Read its log, which says if it cannot install a snapshot."},
 		{"entries do not commit", 3, func(c *Cluster) { c.node(1).CommitsStalled = true }, Unavailable, 0, []Code{NoQuorum}, "n1 leads, but"},
 		{"hung read", 3, func(c *Cluster) { c.node(2).Disk.HungRead = 5 }, Degraded, 1, []Code{DiskHung}, ""},

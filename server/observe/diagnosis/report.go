@@ -133,6 +133,8 @@ type Node struct {
 	// CommitsStalled and StuckVoters are described in api.Commits.
 	CommitsStalled bool     `json:"commits_stalled,omitempty"`
 	StuckVoters    []string `json:"stuck_voters,omitempty"`
+	// InstallFailed is set if the node has stored nothing since it failed to install a leader's snapshot.
+	InstallFailed bool `json:"snapshot_install_failed,omitempty"`
 	// DownVoters holds the limits that the voters which do not respond impose on the data.
 	DownVoters []api.DownVoter `json:"down_voters,omitempty"`
 	// Links describes the node's connections to the other members, by their IDs.

@@ -69,7 +69,7 @@ func (t topology) countFlawless() (n int) {
 // isSound reports whether a working voter is known to store new entries promptly, and to be able to
 // lead. Storing is not enough: a voter that never campaigns still refuses its vote to shorter logs.
 func (t topology) isSound(m *Member) bool {
-	return m.Error == "" && m.Lag <= maxLag && !t.isStuck(m) && !m.is(api.Diverged) && (m.Node == nil || !m.Node.Disk.Low)
+	return m.Error == "" && m.Lag <= maxLag && !t.isStuck(m) && !m.is(api.Diverged) && (m.Node == nil || !m.Node.Disk.Low && !m.Node.InstallFailed)
 }
 
 // isStuck reports whether the leader finds that m stores none of the entries that it lacks.

@@ -48,7 +48,7 @@ func (in *Inspector) describe(st api.Status) *diagnosis.Node {
 		SlowEntry: st.Slow.Running.Seconds(), ForkIndex: st.ForkIndex, Links: map[string]diagnosis.Link{},
 		Memory: counters.Memory, Clients: counters.Clients, Load: in.history.recent(time.Now(), counters),
 		CommitsStalled: local.Commits.Stalled, StuckVoters: local.Commits.Stuck, DownVoters: local.DownVoters,
-		SnapshotFailing: local.Snapshots.Failing || local.Snapshots.Unloadable,
+		SnapshotFailing: local.Snapshots.Failing || local.Snapshots.Unloadable, InstallFailed: local.InstallFailed,
 		Disk: diagnosis.Disk{
 			Free: local.Disk.Free, Total: local.Disk.Total, Reserve: local.Disk.Reserve, Hung: local.DiskHung, HungRead: st.HungRead.Seconds(),
 			Low: local.Disk.Low, Exhausted: local.Disk.Exhausted, RejectsWrites: local.Disk.RejectsWrites,
