@@ -128,9 +128,13 @@ func (s *Server) Open() bool {
 // RequiresLogin reports whether the node's configuration gives the default user a password.
 func (s *Server) RequiresLogin() bool { return !s.shared.Users.OwnDefault().Open() }
 
-// Retired returns the error that clients get if the node's group was removed or replaced, or else nil.
-func (s *Server) Retired() error {
-	if t := s.shared.Users.Table(); t.Standing() == users.Retired {
+// CheckStanding returns the error that clients get if the node lacks its cluster's users, or if its group was removed or
+// replaced. Like a client's command, it first tries to confirm the users. A group that waits to be added passes.
+func (s *Server) CheckStanding(ctx context.Context) error {
+	if s.shared.Users.Table().Standing() == users.Unknown {
+		_ = s.shared.Auth.Confirm(ctx) // the standing shows the result
+	}
+	if t := s.shared.Users.Table(); t.Standing() == users.Unknown || t.Standing() == users.Retired {
 		return auth.StandingError(t)
 	}
 	return nil

@@ -21,9 +21,9 @@ func (s *Server) health(w http.ResponseWriter, _ *http.Request) {
 
 // ready handles /readyz. It succeeds if this node can serve a linearizable read: it reaches the
 // leader, the leader reaches a quorum, and all earlier writes are applied. The leader must also be
-// committing its pending entries, if it has any, no read of a cold value may hang here, and the search
-// indexes must have been rebuilt. With ?voter the node must be a voter, since a learner serves reads
-// but does not count toward the quorum.
+// committing its pending entries, if it has any. This node must know its cluster's users, no read of a cold
+// value may hang here, and the search indexes must have been rebuilt. With ?voter the node must be a voter,
+// since a learner serves reads but does not count toward the quorum.
 func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
 	defer cancel()
@@ -39,8 +39,8 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 		unavailable(w, "not ready: "+s.notReadyReason(r.Context(), err))
 		return
 	}
-	if s.Retired != nil {
-		if err := s.Retired(); err != nil {
+	if s.CheckStanding != nil {
+		if err := s.CheckStanding(ctx); err != nil {
 			unavailable(w, "not ready: "+err.Error())
 			return
 		}

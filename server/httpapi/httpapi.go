@@ -56,7 +56,7 @@ type Cluster interface {
 	SafeToStop(ctx context.Context) error
 }
 
-// Options configures a Server. Every field except Commands, Retired, Rebuilding, Events, AuditLog, AuditLogin, CertificateUser, Buffers and Secure is required.
+// Options configures a Server. Every field except Commands, CheckStanding, Rebuilding, Events, AuditLog, AuditLogin, CertificateUser, Buffers and Secure is required.
 type Options struct {
 	Executor Executor
 	Commands upstash.Executor
@@ -71,8 +71,8 @@ type Options struct {
 	// CertificateUser returns the user that a connection's client certificate names, or "". first is set until a call has
 	// succeeded for that connection.
 	CertificateUser func(nc net.Conn, first bool) (user string, err error)
-	// Retired returns the reason why the node will never serve again although its group has a leader, or nil.
-	Retired func() error
+	// CheckStanding returns the reason why the node serves no data although its group has a leader, or nil.
+	CheckStanding func(ctx context.Context) error
 	// Rebuilding reports whether the node still rebuilds its search indexes after a start or a snapshot.
 	Rebuilding func(replaying bool) bool
 	// Metrics handles GET /metrics.

@@ -311,8 +311,6 @@ func TestAuditLogOfAPromotion(t *testing.T) {
 	old := proc.StartCluster(t, 1)
 	west := withAuditLog(proc.NewNode(t, "west", "--learner", "--join", old.Nodes[0].Raft)).Start()
 	old.WaitCaughtUp(west)
-	reader := west.ReadOnly()
-	proc.Eventually(t, proc.Timeout, "west has its cluster's users", func() error { return reader.Exists(t.Context(), "k").Err() })
 	old.Nodes[0].Kill()
 	mustRun(t, "promote", "--isolated", west.RESP)
 	c := proc.ClusterOf(t, west, proc.NewNode(t, "east", "--join", west.Raft).Start())

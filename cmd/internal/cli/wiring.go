@@ -89,7 +89,7 @@ func (p *process) newServers() {
 	p.http = httpapi.New(httpapi.Options{
 		Executor: local, Commands: local, Cluster: p.node, Backups: p.backups.source, Metrics: p.metrics.Handler(), Diagnose: p.server.Inspector().Diagnose,
 		Events: p.events, AuditLog: p.auditLog, AuditLogin: p.server.AuditLogin, CertificateUser: p.server.CertificateUser,
-		Denies: p.server.ProtectedModeRejects, Users: p.server, Feeds: p.server, Retired: p.server.Retired, Rebuilding: p.server.Rebuilding, Console: web.Wrap,
+		Denies: p.server.ProtectedModeRejects, Users: p.server, Feeds: p.server, CheckStanding: p.server.CheckStanding, Rebuilding: p.server.Rebuilding, Console: web.Wrap,
 		MaxValue: local.MaxValue, CheckID: config.CheckNodeID, CheckAddress: config.CheckDialable,
 		Secure: p.certs.clients != nil, MaxConnections: p.limits.http, Buffers: p.server.BufferBudget(), MaxBodies: memory.MaxRequests, Logger: p.log,
 	})
