@@ -31,7 +31,7 @@ var redis72, redis70, redis8, valkey9 = realredis.Followed, realredis.Former, re
 // References lists the servers that Run can compare with.
 var References = []*realredis.Reference{redis70, redis72, redis8, valkey9}
 
-// divergences is the source of the table in DESIGN.md. TestTable keeps the two in sync.
+// divergences is the source of the table in testdata/divergences.md. TestTable keeps the two in sync.
 var divergences = []divergence{
 	{"zadd zincrby zscore zmscore zrange zrangebyscore zrevrange zrevrangebyscore zpopmin zpopmax zmpop bzmpop bzpopmin bzpopmax zrank zrevrank zinter zunion zdiff",
 		"scores have the fewest digits that read back", []string{"ZADD k 0.1 a", "ZSCORE k a"}, redis72, nil, false},

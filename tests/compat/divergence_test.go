@@ -14,10 +14,10 @@ import (
 	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
-var rewrite = flag.Bool("rewrite", false, "regenerate the table in DESIGN.md")
+var rewrite = flag.Bool("rewrite", false, "regenerate testdata/divergences.md")
 
 // TestTable checks that the two references differ in each example of the table, that we answer
-// like the one that we follow, and that DESIGN.md says so.
+// like the one that we follow, and that testdata/divergences.md says so.
 func TestTable(t *testing.T) {
 	latest, former := examples(t, redis72), examples(t, redis70)
 	table := "| what | for example | Redis 7.0.15 | Valkey 8.0 | ours follows |\n|---|---|---|---|---|\n"
@@ -34,7 +34,7 @@ func TestTable(t *testing.T) {
 		}
 		table += fmt.Sprintf("| %s | `%s` | %s | %s | %s |\n", a.what, strings.Join(a.example, "`, `"), former[i].theirs, latest[i].theirs, follows)
 	}
-	const file, begin, end = "DESIGN.md", "<!-- between -->\n", "<!-- end -->\n"
+	const file, begin, end = "testdata/divergences.md", "<!-- between -->\n", "<!-- end -->\n"
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
