@@ -4,7 +4,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
@@ -22,8 +21,14 @@ type Wait struct {
 	// MinIdle milliseconds. Such a call can become ready without any write.
 	Claims  bool
 	MinIdle int64
-	// To is the destination key of BLMOVE and BRPOPLPUSH, and nil for other commands.
-	To []byte
+	// To is the destination key of a command that moves members, and nil for other commands. Moves is the
+	// maximum number of members that it moves; 0 means 1.
+	To    []byte
+	Moves int
+	// MinLen, if set, is the number of members that the call takes at once. Fewer do not unblock it.
+	MinLen int
+	// From is the cluster version that introduced the call's options. Before it, the call fails instead of blocking.
+	From uint64
 	// Timeout is in milliseconds. 0 means forever.
 	Timeout int64
 	// Reader is set for a call that reads from a position. Without it, each member serves one call.
@@ -68,7 +73,7 @@ func (w *Wait) Serves(v *keyspace.View, i int) int {
 		return w.Reader.Serves(*w, v, i)
 	}
 	if e, ok := v.Peek(w.Keys[i]); ok && e.Type() == w.For {
-		return e.Value().(keyspace.Collection).Len()
+		return e.Value().(keyspace.Collection).Len() / max(w.MinLen, 1)
 	}
 	return 0
 }
@@ -115,14 +120,13 @@ func WaitsForMultiPop(t keyspace.Type, first, last string) func(Args, int64) (Wa
 	})
 }
 
-// WouldBlock reports whether a call of c waits if it finds no data. Below feature.StreamRefs, a call
-// with CLAIM is a syntax error instead.
+// WouldBlock reports whether a call of c waits if it finds no data.
 func (c *Command) WouldBlock(args Args, version uint64) bool {
 	if c.Waits == nil {
 		return false
 	}
 	w, waits := c.Waits(args, math.MaxInt64)
-	return waits && (!w.Claims || version >= feature.StreamRefs)
+	return waits && version >= w.From
 }
 
 // ManyClients is the result of Command.Unblocks if the arguments do not tell.

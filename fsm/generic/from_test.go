@@ -29,7 +29,8 @@ var newForms = map[string]uint64{
 	"BITCOUNT": feature.Redis88, "BITOP": feature.Redis88, "GEOSEARCH": feature.Redis88, "GEOSEARCHSTORE": feature.Redis88, "HSCAN": feature.Redis88,
 	"HSETEX": feature.Redis88, "SET": feature.Redis88, "ZINTER": feature.Redis88, "ZINTERSTORE": feature.Redis88,
 	"ZSCAN": feature.Redis88, "ZUNION": feature.Redis88, "ZUNIONSTORE": feature.Redis88,
-	"XADD": feature.StreamRefs, "XREADGROUP": feature.StreamRefs, "XTRIM": feature.StreamRefs,
+	"XADD": feature.StreamRefs, "XTRIM": feature.StreamRefs,
+	"XREAD": feature.Redis810, "XREADGROUP": feature.Redis810,
 	"FT.ALTER": feature.SearchOptions,
 }
 

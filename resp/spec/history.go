@@ -28,6 +28,7 @@ const (
 	historyGeoUnits        = "7.0.0 Units in upper case."
 	historyMissingKeyTTL   = "2.8.0 Returns -2 for a key that does not exist."
 	historyAggregateCount  = "8.8.0 AGGREGATE COUNT."
+	historyReadCaps        = "8.10.0 MAXCOUNT and MAXSIZE."
 	historyBitUnits        = "7.0.0 BYTE and BIT."
 )
 
@@ -102,6 +103,8 @@ var history = map[string]string{
 	"xinfo|stream":         "6.0.0 FULL. | 7.0.0 Shows max-deleted-entry-id, entries-added, recorded-first-entry-id, entries-read and lag. | 7.2.0 Shows active-time; seen-time also counts attempts. | 8.6.0 Shows the idempotency state, if any. | 8.8.0 Shows nacked-count, once XNACK or CLAIM has been used.",
 	"xpending":             "6.2.0 IDLE, and ranges without their ends.",
 	"xrange":               historyExclusiveRanges,
+	"xread":                historyReadCaps,
+	"xreadgroup":           "8.4.0 CLAIM. | " + historyReadCaps,
 	"xrevrange":            historyExclusiveRanges,
 	"xsetid":               "7.0.0 ENTRIESADDED and MAXDELETEDID.",
 	"xtrim":                "6.2.0 MINID and LIMIT. | 8.2.0 KEEPREF, DELREF and ACKED.",

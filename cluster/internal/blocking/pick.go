@@ -61,7 +61,7 @@ func (p *picker) take(w *Waiter, afterWrites bool) bool {
 	p.taken = append(p.taken, w)
 	p.bytes -= w.Size
 	if w.want.To != nil {
-		p.moved = append(p.moved, fsm.Fill{DB: w.DB, Key: w.want.To, Max: 1})
+		p.moved = append(p.moved, fsm.Fill{DB: w.DB, Key: w.want.To, Max: max(w.want.Moves, 1)})
 	}
 	return true
 }

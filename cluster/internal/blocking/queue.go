@@ -16,14 +16,15 @@ type class struct {
 	readOnly, claims bool
 	group            string
 	minIdle          int64
+	minLen           int
 }
 
 func classOf(w *Waiter) class {
-	return class{int(w.want.For), w.readOnly(), w.want.Claims, string(w.want.Group), w.want.MinIdle}
+	return class{int(w.want.For), w.readOnly(), w.want.Claims, string(w.want.Group), w.want.MinIdle, w.want.MinLen}
 }
 
-// queue is a FIFO of a key's waiters that compete for the same data: all waiters on a list, the
-// readers of a stream, or the consumers of one group with the same CLAIM option.
+// queue is a FIFO of a key's waiters that compete for the same data: the waiters on a list that need the
+// same length, the readers of a stream, or the consumers of one group with the same CLAIM option.
 type queue struct {
 	owner        *keyWaiters
 	class        class

@@ -15,7 +15,7 @@ func waitsForEntries(group bool) func(command.Args, int64) (command.Wait, bool) 
 		o, err := parseReadOptions(args, group, maxTimeout, feature.Newest)
 		return command.Wait{
 			Keys: o.keys, IDs: o.ids, For: TypeID, Group: o.group, Consumer: o.consumer, Timeout: o.timeout,
-			Claims: o.claims, MinIdle: o.minIdle, Reader: entryReader{},
+			Claims: o.claims, MinIdle: o.minIdle, Reader: entryReader{}, From: o.minVersion(),
 		}, err == nil && o.block
 	}
 }

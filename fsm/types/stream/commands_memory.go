@@ -28,18 +28,37 @@ func (o *readOptions) reserveAll(v *keyspace.View, after []ID) {
 		order[i] = i
 	}
 	slices.SortStableFunc(order, func(i, j int) int { return bytes.Compare(o.keys[i], o.keys[j]) })
+	sameKey := func(i, j int) bool { return bytes.Equal(o.keys[i], o.keys[j]) }
+	if o.quota != nil && len(slices.CompactFunc(slices.Clone(order), sameKey)) == len(order) {
+		dry := o.dryRun() // no mention depends on another, except through the quota
+		for i, key := range o.keys {
+			dry.reserve(v, key, after[i], ID{})
+		}
+		return
+	}
 	var last ID
 	for n, i := range order {
-		if n > 0 && !bytes.Equal(o.keys[i], o.keys[order[n-1]]) {
+		if n > 0 && !sameKey(i, order[n-1]) {
 			last = ID{}
 		}
-		last = o.reserve(v, o.keys[i], after[i], last)
+		dry := o.dryRun()
+		last = dry.reserve(v, o.keys[i], after[i], last)
 	}
+}
+
+// dryRun returns a copy of o whose quota reserve may use up.
+func (o *readOptions) dryRun() readOptions {
+	dry := *o
+	dry.quota = o.quota.clone()
+	return dry
 }
 
 // reserve reserves the memory that read needs for one mention of a stream. last is the newest entry
 // that earlier mentions deliver, or zero, and the result is the same for the next mention.
 func (o *readOptions) reserve(v *keyspace.View, key []byte, after, last ID) ID {
+	if o.quota.isClosed() {
+		return last
+	}
 	s := command.PeekValue(v, key).(*Stream)
 	g, _ := s.Group(o.group)
 	if last.Less(g.Last()) {
@@ -48,12 +67,13 @@ func (o *readOptions) reserve(v *keyspace.View, key []byte, after, last ID) ID {
 	taken := 0
 	take := func(e Entry, bytes int) bool {
 		taken++
-		return v.Memory.Reserve(bytes) && reserveEntry(v, e) && o.limit(1, taken) > 0
+		return o.quota.take(e, false) && v.Memory.Reserve(bytes) && reserveEntry(v, e) && o.limit(1, taken) > 0 && !o.quota.isClosed()
 	}
 	if (after != MaxID || o.claims && o.minIdle <= 0) && !o.noAck && g.Last().Less(last) { // those entries will be pending
 		from, _ := g.Last().Next()
+		whole := o.quota.clone()
 		s.Ascend(from, func(e Entry) bool { return !last.Less(e.ID) && take(e, 0) })
-		taken = 0
+		taken, o.quota = 0, whole
 	}
 	if after != MaxID {
 		if c, ok := g.Consumer(o.consumer); ok {
@@ -71,7 +91,7 @@ func (o *readOptions) reserve(v *keyspace.View, key []byte, after, last ID) ID {
 			return !ok || take(e, 2*claimedBytes)
 		})
 	}
-	if from, _ := last.Next(); last.Less(s.Top()) && o.limit(1, taken) > 0 {
+	if from, _ := last.Next(); last.Less(s.Top()) && o.limit(1, taken) > 0 && !o.quota.isClosed() {
 		pending := command.BoolInt(!o.noAck) * (g.pendingSize() + command.BoolInt(o.claims || g.HasQueue())*QueuedSize)
 		s.Ascend(from, func(e Entry) bool {
 			last = e.ID
@@ -84,7 +104,8 @@ func (o *readOptions) reserve(v *keyspace.View, key []byte, after, last ID) ID {
 // reserveInScript reserves for a stream just before it is read, so that a script's steps also bound
 // this pass. A refusal rolls the script back, together with the streams read so far.
 func (o *readOptions) reserveInScript(t *keyspace.Txn, key []byte, after ID) bool {
-	o.reserve(&t.View, key, after, ID{})
+	dry := o.dryRun()
+	dry.reserve(&t.View, key, after, ID{})
 	return !t.Memory.Exceeded()
 }
 

@@ -13,7 +13,7 @@ import (
 
 var declXRead = command.Command{
 	Command: spec.Command{
-		Name: "XREAD", Syntax: "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
+		Name: "XREAD", Syntax: "[COUNT count] [MAXCOUNT maxcount] [MAXSIZE maxsize] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
 		BlockNames: [][2]string{{"key_id", "streams"}},
 		Group:      spec.Stream, Flags: spec.Blocking,
 		Keys:  []spec.KeySpec{{Flags: spec.RO | spec.Access, Keyword: "STREAMS", StartFrom: 1, Last: -1, Step: 1, Limit: 2}},
@@ -30,8 +30,11 @@ type readOptions struct {
 	group, consumer []byte // XREADGROUP only
 	noAck           bool
 	claims          bool
-	minIdle         int64 // CLAIM in milliseconds
-	count           int64 // 0 means no limit
+	minIdle         int64  // CLAIM in milliseconds
+	count           int64  // bounds the entries from each stream; 0 means no limit
+	maxCount        int64  // bounds those of the whole reply; 0 means no limit
+	maxSize         int64  // the same in bytes
+	quota           *quota // what is left of maxCount and maxSize; only the handlers set it
 	block           bool
 	timeout         int64 // BLOCK in milliseconds; 0 blocks forever
 	keys, ids       command.Args
@@ -68,6 +71,16 @@ func parseReadOptions(args command.Args, group bool, maxTimeout int64, version u
 				return o, err
 			}
 			o.count = max(o.count, 0)
+		case command.Is(word, "MAXCOUNT") && more > 0 && version >= feature.Redis810:
+			i++
+			if o.maxCount, err = parseCap(args[i], errMaxCount); err != nil {
+				return o, err
+			}
+		case command.Is(word, "MAXSIZE") && more > 0 && version >= feature.Redis810:
+			i++
+			if o.maxSize, err = parseCap(args[i], errMaxSize); err != nil {
+				return o, err
+			}
 		case command.Is(word, "STREAMS") && more > 0:
 			switch {
 			case more%2 != 0 && group:
@@ -98,8 +111,39 @@ func parseReadOptions(args command.Args, group bool, maxTimeout int64, version u
 		return o, resp.ErrSyntax
 	case group && o.group == nil:
 		return o, errReadNoGroup
+	case o.maxCount > 0 && o.maxCount < o.count:
+		return o, errMaxCountBelowCount
+	}
+	if o.count == 0 {
+		o.count = o.maxCount
+	}
+	if most := o.maxSize/int64(minEntryBytes) + 1; o.maxSize > 0 && (o.count == 0 || most < o.count) {
+		o.count = most // so that estimates and preloads need not know the size
 	}
 	return o, nil
+}
+
+// capped reports whether the call has MAXCOUNT or MAXSIZE.
+func (o *readOptions) capped() bool { return o.maxCount > 0 || o.maxSize > 0 }
+
+// minVersion returns the cluster version that the call's options need.
+func (o *readOptions) minVersion() uint64 {
+	switch {
+	case o.capped():
+		return feature.Redis810
+	case o.claims:
+		return feature.StreamRefs
+	}
+	return 0
+}
+
+// parseCap parses the argument of MAXCOUNT or MAXSIZE.
+func parseCap(arg []byte, notPositive resp.Error) (int64, error) {
+	n, err := command.ParseInt(arg)
+	if err == nil && n <= 0 {
+		return 0, notPositive
+	}
+	return n, err
 }
 
 // parseMinIdle parses the argument of CLAIM.
@@ -122,11 +166,13 @@ func cmdXRead(v *keyspace.View, args command.Args, w *resp.Writer) error {
 		return err
 	}
 	type source struct {
-		key  []byte
-		from ID
-		s    *Stream
+		key   []byte
+		from  ID
+		s     *Stream
+		count int64
 	}
 	var sources []source
+	o.quota = o.newQuota()
 	for i, key := range o.keys {
 		s, ok, err := keyspace.Find[*Stream](v, key)
 		if err != nil {
@@ -136,11 +182,19 @@ func cmdXRead(v *keyspace.View, args command.Args, w *resp.Writer) error {
 		if err != nil {
 			return err
 		}
-		if ok && after.Less(s.Top()) {
-			from, _ := after.Next()
-			s.readAhead(from)
-			sources = append(sources, source{key, from, s})
+		if !ok || !after.Less(s.Top()) || o.quota.isClosed() {
+			continue
 		}
+		from, _ := after.Next()
+		s.readAhead(from)
+		count := o.count
+		if o.quota != nil {
+			o.quota.beginStream(key)
+			if count = int64(o.takeRange(v, s, from, o.limit(s.Count(from, MaxID), 0))); count == 0 {
+				continue
+			}
+		}
+		sources = append(sources, source{key, from, s, count})
 	}
 	if len(sources) == 0 {
 		v.Empty = true
@@ -150,7 +204,7 @@ func cmdXRead(v *keyspace.View, args command.Args, w *resp.Writer) error {
 	writeReadHead(w, len(sources))
 	for _, src := range sources {
 		writeReadKey(w, src.key)
-		writeRange(w, src.s, idRange{start: src.from, end: MaxID}, o.count)
+		writeRange(w, src.s, idRange{start: src.from, end: MaxID}, src.count)
 	}
 	return nil
 }
@@ -188,7 +242,7 @@ func readAfter(s *Stream, exists bool, arg []byte) (id ID, err error) {
 
 var declXReadGroup = command.Command{
 	Command: spec.Command{
-		Name: "XREADGROUP", Syntax: "GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] STREAMS key [key ...] id [id ...]",
+		Name: "XREADGROUP", Syntax: "GROUP group consumer [COUNT count] [MAXCOUNT maxcount] [MAXSIZE maxsize] [BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] STREAMS key [key ...] id [id ...]",
 		EndsOnDeletion: true,
 		BlockNames:     [][2]string{{"key_id", "streams"}},
 		Group:          spec.Stream, Flags: spec.Blocking,
@@ -253,6 +307,7 @@ func cmdXReadGroup(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 			}
 		}
 	}
+	o.quota = o.newQuota()
 	if !t.Scripted { // see reserveInScript
 		o.reserveAll(&t.View, after)
 	}
@@ -287,23 +342,25 @@ func cmdXReadGroup(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 }
 
 // read reads one stream for XREADGROUP and reports whether the stream appears in the reply. With an
-// explicit ID it always appears; with ">" (MaxID) it appears only if it has entries to deliver. The
-// consumer is created if necessary and marked as seen. It is marked as active only if entries
+// explicit ID it appears unless the quota is used up; with ">" (MaxID) it appears only if it has entries to
+// deliver. The consumer is created if necessary and marked as seen. It is marked as active only if entries
 // become pending. Source: redis/src/t_stream.c:xreadCommand, streamReplyWithRange (7.2).
 func (o *readOptions) read(t *keyspace.Txn, key []byte, after ID, w *resp.Writer) bool {
 	s, g, _, _ := groupToEdit(t, key, o.group)
 	op := consumerOp{t, key, o.group, o.consumer}
 	c := op.touch(g)
+	if o.quota.isClosed() {
+		return false
+	}
+	o.quota.beginStream(key)
 	if after != MaxID {
-		writeReadKey(w, key)
-		o.redeliver(op, s, historyRead{g, c, after}, w)
-		return true
+		return o.redeliver(op, s, historyRead{g, c, after}, w)
 	}
 	d := delivery{op, s, g, c}
 	claimed := o.claim(d)
 	n := 0
 	if from, _ := g.Last().Next(); g.Last().Less(s.Top()) {
-		n = o.limit(s.Count(from, MaxID), len(claimed))
+		n = o.takeRange(&t.View, s, from, o.limit(s.Count(from, MaxID), len(claimed)))
 	}
 	if len(claimed)+n == 0 {
 		return false
@@ -362,6 +419,12 @@ func (o *readOptions) claim(d delivery) (claimed []Pending) {
 			d.g.Park(p)
 			continue
 		}
+		if o.quota != nil {
+			e, _ := d.s.Get(p.ID)
+			if d.t.Spend(command.RankSteps + entrySteps(e)); !o.quota.take(e, true) {
+				break
+			}
+		}
 		d.assign(p.ID, nextDelivery(&d.t.View, p.Count))
 		claimed = append(claimed, p)
 	}
@@ -417,10 +480,16 @@ type historyRead struct {
 	after ID
 }
 
-// redeliver redelivers a consumer's pending entries. Deleted entries are returned as null.
-func (o *readOptions) redeliver(op consumerOp, s *Stream, a historyRead, w *resp.Writer) {
+// redeliver redelivers a consumer's pending entries. Deleted entries are returned as null. If the quota allows none of
+// them, redeliver omits the stream and returns false, because an empty list means that no entry is pending.
+func (o *readOptions) redeliver(op consumerOp, s *Stream, a historyRead, w *resp.Writer) bool {
 	from, _ := a.after.Next()
-	n := o.limit(a.c.PendingFrom(from), 0)
+	pending := o.limit(a.c.PendingFrom(from), 0)
+	n := o.takeHistory(&op.t.View, s, a, pending)
+	if n == 0 && pending > 0 {
+		return false
+	}
+	writeReadKey(w, op.key)
 	w.Array(n)
 	a.g.AscendOf(a.c, from, func(p Pending) bool {
 		if n == 0 {
@@ -442,6 +511,7 @@ func (o *readOptions) redeliver(op consumerOp, s *Stream, a historyRead, w *resp
 		op.emitClaim(p)
 		return true
 	})
+	return true
 }
 
 // isNew reports whether an XREADGROUP ID asks for undelivered entries: ">" or, as in Redis, the

@@ -100,3 +100,10 @@ const (
 func errUnknownNackOption(word []byte) resp.Error {
 	return resp.Error("ERR Unrecognized XNACK option '" + resp.UntilNUL(word) + "'")
 }
+
+// Errors of MAXCOUNT and MAXSIZE.
+const (
+	errMaxCount           resp.Error = "ERR MAXCOUNT must be a positive integer"
+	errMaxSize            resp.Error = "ERR MAXSIZE must be a positive integer"
+	errMaxCountBelowCount resp.Error = "ERR MAXCOUNT must be greater than or equal to COUNT"
+)

@@ -16,7 +16,7 @@ func WaitFor(table *dispatch.Table, args [][]byte, version uint64, wall int64) (
 		return w, false
 	}
 	w, waits = c.Waits(args, command.LongestTimeout(version, wall))
-	return w, waits && (!w.Claims || version >= feature.StreamRefs)
+	return w, waits && version >= w.From
 }
 
 // Fill identifies a key to which a command may add data, possibly unblocking clients.
