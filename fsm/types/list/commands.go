@@ -19,6 +19,8 @@ func commands() []command.Command {
 		declLMPop, declLPop, declLPush, declLPushX, declRPop, declRPush, declRPushX,
 		// commands_move.go
 		declBLMove, declBLMPop, declBLPop, declBRPop, declBRPopLPush, declLMove, declRPopLPush,
+		// commands_movemany.go
+		declBLMoveM, declLMoveM,
 	}
 }
 
@@ -99,7 +101,7 @@ func cmdLInsert(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		i++
 	}
 	l.Insert(i, args[4])
-	command.MarkChanged(t, command.Event{Class: keyspace.Lists, Name: "linsert", Key: args[1]})
+	markGrown(t, command.Event{Class: keyspace.Lists, Name: "linsert", Key: args[1]}, true)
 	w.Int(int64(l.Len()))
 	return nil
 }

@@ -211,7 +211,7 @@ func (m move) run(t *keyspace.Txn, w *resp.Writer) error {
 		src.Delete(i, i+1)
 		gone = t.Changed(m.from)
 	}
-	command.MarkChanged(t, pushEvent(m.to, m.toLast))
+	markGrown(t, pushEvent(m.to, m.toLast), exists)
 	command.Notify(t, popEvent(m.from, m.fromLast), gone)
 	return nil
 }

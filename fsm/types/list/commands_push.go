@@ -2,6 +2,7 @@ package list
 
 import (
 	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -223,9 +224,18 @@ func push(t *keyspace.Txn, args command.Args, mode pushMode, w *resp.Writer) err
 			l.PushBack(element)
 		}
 	}
-	command.MarkChanged(t, pushEvent(args[1], mode&pushFront == 0))
+	markGrown(t, pushEvent(args[1], mode&pushFront == 0), ok)
 	w.Int(int64(l.Len()))
 	return nil
+}
+
+// markGrown is command.MarkChanged for a list that has got elements. Storing a new list signals its key. BLMOVEM with
+// EXACTLY also waits for an existing list to grow.
+func markGrown(t *keyspace.Txn, ev command.Event, existed bool) {
+	command.MarkChanged(t, ev)
+	if existed && t.ClusterVersion >= feature.Redis810 {
+		t.Signal(ev.Key)
+	}
 }
 
 func pushEvent(key []byte, last bool) command.Event {

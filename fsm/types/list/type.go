@@ -35,8 +35,11 @@ func nodeLimit(v *keyspace.View) int { return v.Config(TypeID).(int) }
 
 // unblocked implements Command.Unblocks. A push takes one key followed by the elements.
 func unblocked(c *command.Command, args command.Args) int {
-	if len(c.Keys) == 1 {
+	switch {
+	case len(c.Keys) == 1:
 		return len(args) - 2
+	case len(args) > 6: // a move with a count
+		return command.ManyClients
 	}
 	return 1
 }
