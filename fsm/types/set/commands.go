@@ -17,7 +17,9 @@ func commands() []command.Command {
 		// commands_random.go
 		declSPop, declSRandMember,
 		// commands_algebra.go
-		declSDiff, declSDiffStore, declSInter, declSInterCard, declSInterStore, declSUnion, declSUnionStore,
+		declSDiff, declSDiffStore, declSInter, declSInterStore, declSUnion, declSUnionStore,
+		// commands_count.go
+		declSDiffCard, declSInterCard, declSUnionCard,
 	}
 }
 

@@ -48,48 +48,6 @@ func cmdSInter(v *keyspace.View, args command.Args, w *resp.Writer) error {
 	return nil
 }
 
-var declSInterCard = command.Command{
-	Command: spec.Command{
-		Name: "SINTERCARD", Syntax: "numkeys key [key ...] [LIMIT limit]",
-		Group: spec.SetGroup, Keys: command.CountedKeys(1, spec.RO|spec.Access),
-		Since: "7.0.0", Cost: setInterCost,
-		Summary: "Counts the members that several sets have in common.",
-	},
-	Read:        cmdSInterCard,
-	LegacySteps: command.LegacyInter,
-	CountVisits: command.InterVisits,
-}
-
-func cmdSInterCard(v *keyspace.View, args command.Args, w *resp.Writer) error {
-	numKeys, err := command.ParseIntMin(args[1], 1, resp.ErrNumKeys)
-	if err != nil {
-		return err
-	}
-	if numKeys > int64(len(args)-2) {
-		return resp.ErrTooManyKeys
-	}
-	limit := int64(0)
-	for rest := args[2+numKeys:]; len(rest) > 0; rest = rest[2:] {
-		if len(rest) < 2 || !command.Is(rest[0], "LIMIT") {
-			return resp.ErrSyntax
-		}
-		if limit, err = command.ParseIntMin(rest[1], 0, resp.ErrLimitNegative); err != nil {
-			return err
-		}
-	}
-	sets, err := lookUpSets(v.Get, args[2:2+numKeys])
-	if err != nil {
-		return err
-	}
-	n := int64(0)
-	intersect(v, sets, func([]byte) bool {
-		n++
-		return n != limit
-	})
-	w.Int(n)
-	return nil
-}
-
 var declSInterStore = command.Command{
 	Command: setStoreSpec("SINTERSTORE", setInterCost, spec.RW, "Stores the members that several sets have in common."),
 	Write:   storeResult(interSets, "sinterstore"),
@@ -272,18 +230,28 @@ func addAll(dst, src *Set, v *keyspace.View) {
 // sets, or removes the other sets' members from a copy of the first. It must choose the same
 // algorithm as Redis, because the result's encoding can depend on the choice.
 func diffSets(sets []*Set, result *Set, v *keyspace.View) {
-	first := sets[0]
-	if setLen(first) == 0 {
-		return
+	if prefersRemovals(sets) {
+		removeMembers(sets, result, v)
+	} else {
+		eachDifferent(v, sets, func(member []byte) bool { return collect(v, result, member) })
 	}
+}
+
+// prefersRemovals reports whether removeMembers computes a difference faster than eachDifferent.
+func prefersRemovals(sets []*Set) bool {
 	lookups, removals := 0, 0
 	for _, s := range sets {
 		if s != nil {
-			lookups, removals = lookups+first.Len(), removals+s.Len()
+			lookups, removals = lookups+setLen(sets[0]), removals+s.Len()
 		}
 	}
-	if lookups/2 > removals {
-		removeMembers(sets, result, v)
+	return lookups/2 > removals
+}
+
+// eachDifferent calls fn for each member that only the first set has, until fn returns false. It reorders the other sets.
+func eachDifferent(v *keyspace.View, sets []*Set, fn func(member []byte) bool) {
+	first := sets[0]
+	if setLen(first) == 0 {
 		return
 	}
 	others := slices.DeleteFunc(sets[1:], func(s *Set) bool { return s == nil })
@@ -297,7 +265,7 @@ func diffSets(sets []*Set, result *Set, v *keyspace.View) {
 				return command.ChargeVisit(v)
 			}
 		}
-		return collect(v, result, member)
+		return fn(member)
 	})
 }
 

@@ -118,6 +118,12 @@ type Union struct {
 	dense bool
 }
 
+// Add adds one element to the union.
+func (u *Union) Add(element []byte) {
+	register, rank := Place(element)
+	u.ranks[register] = max(u.ranks[register], rank)
+}
+
 // Merge adds a HyperLogLog to the union.
 func (u *Union) Merge(b []byte) error {
 	if Dense(b) {
