@@ -2,6 +2,7 @@ package hash
 
 import (
 	"errors"
+	"math"
 
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -303,6 +304,15 @@ func parseExpiringFields74(args command.Args) (cond command.ExpireCondition, nam
 // redis/src/t_hash.c:HFE_MAX_ABS_TIME_MSEC.
 const maxFieldTime = 1<<46 - 1
 
+// latestFieldTime returns the latest expiry that a command may name. Valkey has no limit, and an import must accept whatever
+// its source has run.
+func latestFieldTime(v *keyspace.View) int64 {
+	if v.Imported && v.ClusterVersion >= feature.Redis810 {
+		return math.MaxInt64
+	}
+	return maxFieldTime
+}
+
 // fieldExpiry converts an expiry argument to log time; the Unix epoch yields 0. Field expiry times
 // are always stored as log time, because otherwise every wall clock adjustment would change their
 // order.
@@ -313,7 +323,7 @@ func fieldExpiry(t *keyspace.Txn, name, time []byte, expiry command.ExpiryArg) (
 		return 0, err
 	case n < 0:
 		return 0, errExpireNegative
-	case n > maxFieldTime/expiry.Unit:
+	case n > latestFieldTime(&t.View)/expiry.Unit:
 		return 0, resp.InvalidExpire(string(name))
 	}
 	n *= expiry.Unit

@@ -124,7 +124,7 @@ func (f *follower) catchUp() (refusal error) {
 			commands, err := Append(nil, args, time.Now().UnixMilli())
 			refusal = errors.Join(refusal, err)
 			for _, c := range commands {
-				if is(c[0], "XADD") && parseTrimOptions(c).idempotent {
+				if is(c[0], "XADD") && parseTrimOptions(c).idempotent || is(c[0], "HSETEX", "HPEXPIREAT") {
 					c = f.asImportStep(c)
 				}
 				f.must(f.apply(f.db, c).Err())
