@@ -54,7 +54,7 @@ func TestRetention(t *testing.T) {
 			continue
 		}
 		seen[c.FullName()] = tier.Size(c.Container != "CLIENT" && c.Container != "ACL", false)
-		if c.Flags&spec.DenyOOM != 0 { // a full node refuses it
+		if c.Flags&spec.DenyOOM != 0 && c.Kind != spec.Session { // a full node refuses it
 			continue
 		}
 		// Tracking and stored replies treat all commands alike, so the first of each kind stands for the others.

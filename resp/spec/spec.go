@@ -48,8 +48,11 @@ type Command struct {
 	// effects are not known in advance.
 	Unmarked bool
 	// Prepared marks a data command that needs work on the client's node before it runs. The server
-	// must declare that work as a session.Preparation.
+	// must declare that work as a session.Preparation, unless FieldsetAt is set.
 	Prepared bool
+	// FieldsetAt is the position of an argument that names a fieldset of the connection or script, or 0. The handler
+	// gets the fields in its place; see package fieldset. Such a command must be Prepared.
+	FieldsetAt int
 	// Purges marks a command, other than a flush, that may delete keys that it does not name. The
 	// timeline and the audit log report who ran it.
 	Purges bool
@@ -151,8 +154,8 @@ const (
 	TimeSeries Group = "timeseries"
 )
 
-// Flags are the command flags of COMMAND INFO, except "write", "readonly" and
-// "movablekeys", which are derived.
+// Flags are the command flags of COMMAND INFO, except "write", "readonly", "movablekeys" and
+// "script_runner", which are derived.
 type Flags uint32
 
 // Command flags; flagNames has their COMMAND INFO names.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/fieldset"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/session"
@@ -23,10 +24,11 @@ type command struct {
 	spec.Command
 	session.Ordering
 	run handler
-	// message, inline and predict are optional. See session.Command.
-	message func(s *session.Session, args [][]byte) api.Message
-	inline  func(s caller, args [][]byte) (reply func(w *resp.Writer))
-	predict func(s caller, account *users.Account, args [][]byte) session.Effects
+	// message, inline, predict and fieldsets are optional. See session.Command.
+	message   func(s *session.Session, args [][]byte) api.Message
+	inline    func(s caller, args [][]byte) (reply func(w *resp.Writer))
+	predict   func(s caller, account *users.Account, args [][]byte) session.Effects
+	fieldsets fieldset.Handler
 	// sub lists the subcommands of a container command, such as CLIENT. A container has a handler
 	// only if it can be called without a subcommand.
 	sub []command
@@ -41,7 +43,7 @@ func allCommands() []command {
 		connectionCommands(), transactionCommands(), clientCommands(), aclCommands(), commandCommands(),
 		nodeCommands(), waitCommands(), levelCommands(), infoCommands(), configCommands(), memoryCommands(), slowlogCommands(), latencyCommands(), monitorCommands(), lolwutCommands(), saveCommands(), debugCommands(),
 		clusterCommands(), sentinelCommands(), raftCommands(), pubsubCommands(), unsupportedCommands(),
-		hotkeysCommands(), syncCommands(), roleCommands(), scopeCommands(),
+		hotkeysCommands(), syncCommands(), roleCommands(), scopeCommands(), himportCommands(),
 	)
 }
 
@@ -51,7 +53,7 @@ func (srv *Server) Commands(sh *session.Shared) []session.Command { return srv.b
 func (srv *Server) bind(sh *session.Shared, list []command) []session.Command {
 	bound := make([]session.Command, len(list))
 	for i, c := range list {
-		bound[i] = session.Command{Command: c.Command, Ordering: c.Ordering, Message: c.message, Sub: srv.bind(sh, c.sub)}
+		bound[i] = session.Command{Command: c.Command, Ordering: c.Ordering, Message: c.message, Fieldsets: c.fieldsets, Sub: srv.bind(sh, c.sub)}
 		if c.Group == spec.Cluster && c.run != nil && c.Name != "READONLY" && c.Name != "READWRITE" { // Valkey allows both outside cluster mode
 			c.run = inCluster(c.run)
 		}

@@ -21,7 +21,7 @@ type Buffers struct {
 	TLS       int // crypto/tls's input buffer
 	Commands  int // the pipeline in progress, beyond the input buffer
 	Multi     int // commands queued in a transaction, and watched keys
-	State     int // subscriptions, tracking prefixes and names
+	State     int // subscriptions, tracking prefixes, names and fieldsets
 	Output    int // capacity of the buffers for replies and push messages
 	Replies   int // the part of Output with replies not yet accepted by the client
 	Messages  int // the same for push messages
@@ -40,15 +40,15 @@ func (s *Session) Buffers() (b Buffers) {
 	}
 	b.Commands = s.pipelineMemory.Bytes() + s.batch.Held.Bytes() + s.batch.Relayed.Bytes()
 	b.Multi = s.queueMemory.Bytes() + s.watches.memory.Bytes()
-	b.State = s.stateMemory.Bytes()
+	b.State = s.stateMemory.Bytes() + s.fieldsets.memory.Bytes()
 	b.Output = s.out.Memory()
 	b.Replies, b.Messages = s.out.Pending()
 	return b
 }
 
 // gauges returns the session's gauges, except those of its Reader and Writer.
-func (s *Session) gauges() [6]*conn.Gauge {
-	return [...]*conn.Gauge{&s.pipelineMemory, &s.batch.Held, &s.batch.Relayed, &s.queueMemory.Gauge, &s.watches.memory, &s.stateMemory}
+func (s *Session) gauges() [7]*conn.Gauge {
+	return [...]*conn.Gauge{&s.pipelineMemory, &s.batch.Held, &s.batch.Relayed, &s.queueMemory.Gauge, &s.watches.memory, &s.stateMemory, &s.fieldsets.memory}
 }
 
 // BufferBudget returns the budget that all clients' buffers share.

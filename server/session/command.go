@@ -2,6 +2,7 @@ package session
 
 import (
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/fieldset"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/users"
@@ -26,6 +27,8 @@ type Command struct {
 	// account. They are needed in advance because a transaction's data commands run before its
 	// session commands.
 	Predict func(s *Session, account *users.Account, args [][]byte) Effects
+	// Fieldsets, if set, is what Run does to the client's fieldsets. Like Predict, it is needed in advance.
+	Fieldsets fieldset.Handler
 	// Sub lists the subcommands of a container command, such as CLIENT. A container has a Run only
 	// if it can be called without a subcommand.
 	Sub []Command

@@ -100,7 +100,7 @@ func (s *Session) measure(last clientUsage) (bytes int64, now clientUsage) {
 	tracking, _ := s.shared.Tracking.Info(s.ID())
 	subscriptions := s.Subscriptions(pubsub.Channel) + s.Subscriptions(pubsub.Pattern) + s.Subscriptions(pubsub.Shard) + len(tracking.Prefixes)
 	unread := min(s.out.Unread(), b.Replies)
-	n := b.Multi + b.Messages + unread + subscriptionOverhead*subscriptions
+	n := b.Multi + s.fieldsets.memory.Bytes() + b.Messages + unread + subscriptionOverhead*subscriptions
 	awaitsServer := s.batch.AwaitsLog() || b.Commands > 0 && b.Replies == 0 && !s.Blocked()
 	if now.lastActive = s.LastActive.Load(); !awaitsServer {
 		now.transient = b.Query + b.Commands + b.Replies - unread

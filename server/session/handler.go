@@ -33,7 +33,9 @@ func (s *Session) runHandler(cmd *Command, args [][]byte, w *resp.Writer) error 
 }
 
 // retained returns the memory that earlier commands have left with the session.
-func (s *Session) retained() int { return s.stateMemory.Bytes() + s.watches.memory.Bytes() }
+func (s *Session) retained() int {
+	return s.stateMemory.Bytes() + s.watches.memory.Bytes() + s.fieldsets.memory.Bytes()
+}
 
 // chargeState counts what a handler has left with the session among the client's buffers. before is the earlier result of
 // retained. The budget for buffers exempts the largest client, so a client is also disconnected if its state grows while

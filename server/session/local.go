@@ -71,7 +71,7 @@ func (l *Local) DoAt(ctx context.Context, user string, level api.Level, args ...
 
 // reusable reports whether s is still in its initial state and can serve another request.
 func (s *Session) reusable() bool {
-	return s.db() == 0 && s.txn == nil && len(s.watches.keys) == 0 && s.Proto() == 2 &&
+	return s.db() == 0 && s.txn == nil && len(s.watches.keys) == 0 && s.Proto() == 2 && s.fieldsets.current.Len() == 0 &&
 		!s.Readonly() && !s.closing && s.replyMode == ReplyOn && s.ctx.Err() == nil
 }
 

@@ -125,6 +125,7 @@ func (s *Session) endTransaction() {
 	s.txn = nil
 	s.Queued.Store(-1)
 	s.queueMemory.release()
+	s.fieldsets.endTransaction()
 	s.Unwatch()
 }
 
@@ -153,6 +154,9 @@ func (s *Session) enqueue(args [][]byte, decl *spec.Command, cmd *Command) {
 			t.NextDB = effects.DB
 		}
 		t.NextProto = cmp.Or(effects.Proto, t.NextProto)
+		if cmd.Fieldsets != nil {
+			s.fieldsets.enqueue(cmd.Fieldsets, args)
+		}
 	}
 	t.Append(q)
 	s.Queued.Store(int32(len(t.Queue)))

@@ -24,6 +24,9 @@ func (sh *Shared) Prepare(list []Preparation) {
 
 // runPreparation is apart from prepare so that the compiler inlines the check for other commands.
 func (s *Session) runPreparation(c *call) outcome {
+	if c.decl.FieldsetAt != 0 {
+		return s.resolveFieldset(c)
+	}
 	if err := s.shared.preparations[c.decl.Name].Before(s, c.decl, c.args); err != nil {
 		return s.fail(c, err)
 	}

@@ -42,7 +42,7 @@ var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature", "fsm/search
 var sharedOutsideFSM = []string{"cluster/sys/sleep", "cluster/keyring", "cluster/lease"}
 
 // machineAPI lists the packages that complete the API of fsm. A package that may import fsm may import them too.
-var machineAPI = []string{"fsm/evict", "fsm/rdb/indexes", "fsm/rdb/rdbfile", "fsm/shard/guard"}
+var machineAPI = []string{"fsm/evict", "fsm/fieldset", "fsm/rdb/indexes", "fsm/rdb/rdbfile", "fsm/shard/guard"}
 
 // rules is the dependency table; the first matching pattern applies. The packages in structures are
 // not listed: they may import dict and pack.
@@ -82,6 +82,7 @@ var rules = []rule{
 	{"fsm/datatype", []string{"fsm/command", "fsm/keyspace", "fsm/rdb", "fsm/system"}},
 	// Only the table, and the commands that are defined across types, may name a type.
 	{"fsm/types", []string{"fsm/datatype", "fsm/types/*", "resp/spec"}},
+	{"fsm/types/hash", with(handlers, "fsm/internal/base/dict", "fsm/fieldset")},
 	{"fsm/types/zset", with(handlers, "fsm/internal/base/dict", "fsm/types/set")},
 	{"fsm/types/json", with(handlers, "fsm/internal/base/dict", "fsm/document", "fsm/document/jsonpath", "fsm/libm")},
 	{"fsm/types/timeseries", with(handlers, "fsm/internal/base/dict", "fsm/system", "fsm/types/timeseries/*")},
@@ -94,6 +95,7 @@ var rules = []rule{
 	{"fsm/lua", []string{"fsm/libm", "fsm/lua/syntax"}},
 	{"fsm/lua/syntax", []string{"fsm/libm"}},
 	{"fsm/lua/*", []string{"fsm/libm", "fsm/lua"}}, // Lua's standard libraries
+	{"fsm/fieldset", []string{"resp", "resp/spec"}},
 	{"fsm/permission", []string{"fsm/glob", "resp", "resp/spec"}},
 	{"fsm/script", []string{"fsm/lua", "fsm/lua/*", "fsm/workmem", "resp"}},
 	{"fsm/shard/global", []string{"fsm/replycache", "fsm/script", "fsm/system"}},
@@ -111,7 +113,7 @@ var rules = []rule{
 	{"fsm/internal/machine/pressure", []string{"fsm/keyspace", "fsm/workmem"}},
 	{"fsm/internal/machine/spill", []string{"fsm/internal/base/cold", "fsm/keyspace", "fsm/search/schema/filter"}},
 	{"fsm/internal/machine/readlock", []string{"fsm/keyspace"}},
-	{"fsm/internal/machine/luahost", with(machineParts, "fsm/internal/machine/spill", "fsm/internal/machine/budget", "fsm/internal/machine/observer", "fsm/internal/machine/pressure", "fsm/internal/base/prng", "fsm/internal/machine/unit", "fsm/lua", "fsm/permission", "fsm/script", "fsm/shard/guard", "fsm/snapshot")},
+	{"fsm/internal/machine/luahost", with(machineParts, "fsm/fieldset", "fsm/internal/machine/spill", "fsm/internal/machine/budget", "fsm/internal/machine/observer", "fsm/internal/machine/pressure", "fsm/internal/base/prng", "fsm/internal/machine/unit", "fsm/lua", "fsm/permission", "fsm/script", "fsm/shard/guard", "fsm/snapshot")},
 	{"fsm/internal/machine/unit", with(machineParts, "fsm/internal/machine/budget")},
 	{"fsm/evict", machineParts},
 	{"fsm/rdb/indexes", []string{"fsm/document/jsonpath", "fsm/rdb", "resp"}},

@@ -21,6 +21,8 @@ func commands() []command.Command {
 		declHPExpireAt, declHPExpireTime, declHPTTL, declHTTL,
 		// commands_getset.go
 		declHGetDel, declHGetEx, declHSetEx,
+		// commands_import.go
+		declHImport,
 	}
 }
 

@@ -33,3 +33,9 @@ const (
 	errFieldsTooShort  resp.Error = "ERR FIELDS requires at least numfields and one field argument"
 	errFieldConditions resp.Error = "ERR Multiple condition flags specified"
 )
+
+// Errors of HIMPORT SET. Clients prepare the fieldset again after the first.
+const (
+	errNoFieldset resp.Error = "ERR no such fieldset"
+	errValueCount resp.Error = "ERR value count does not match fieldset field count"
+)

@@ -95,6 +95,7 @@ func (e *Engine) run(ctx *script.Context, w *resp.Writer) error {
 	h.runner, e.Runner.Failure = &e.Runner, "" // the command may fail before a script runs
 	ctx.Host, ctx.Runner, ctx.Cache, ctx.Limits, ctx.ClusterVersion = h, &e.Runner, e.Cache, h.Limits, h.Version
 	err := h.Command.Script(ctx, h.Client.Args, w)
+	h.fieldsets.Clear()
 	h.Client.ScriptError = e.Runner.Failure != "" && !h.passesOnRefusal(e.Runner.Failure)
 	h.Client, h.viewer, h.entry, h.txn = nil, nil, Entry{}, nil // the Engine must not keep a keyspace alive
 	return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/fieldset"
 	"github.com/raftkv/raftkv/fsm/internal/base/prng"
 	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -42,6 +43,7 @@ type host struct {
 	written   int   // bytes of writes and messages charged so far
 	published int   // bytes of published messages
 	refusal   error // why the latest command that was not allowed has not run
+	fieldsets fieldset.Table
 
 	// These caches are reused across scripts.
 	finder dispatch.Finder
@@ -50,6 +52,7 @@ type host struct {
 
 func (h *host) begin(c *Call) {
 	h.call, h.calls, h.wrote, h.written, h.published, h.refusal = *c, 0, false, 0, 0, nil
+	h.fieldsets.Clear() // the last script may have panicked
 	h.finder.Use(c.Table)
 	h.perms.load(c.Client.Caller)
 }
@@ -91,6 +94,9 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 		h.refusal = err
 		return err
 	}
+	if c.FieldsetAt != 0 {
+		args = h.fieldsets.Resolve(args, c.FieldsetAt)
+	}
 	v := h.view()
 	if c.EstimateSteps != nil {
 		if err := m.Step(c.EstimateSteps(v, args)); err != nil {
@@ -114,6 +120,7 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 	}
 	v.Scripted, v.Steps = true, 0
 	w.SetGuard(v.Memory)
+	fieldsetBytes := h.fieldsets.Bytes()
 	if conn != nil {
 		err = conn(h, args, w)
 	} else {
@@ -129,6 +136,11 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 	if o != nil && !w.Over() && !exhausted {
 		h.Timer.Stop(&timed, began)
 		h.report(o, args, w, timed.Took)
+	}
+	if grown := h.fieldsets.Bytes() - fieldsetBytes; grown > 0 {
+		if err := m.Allocate(grown); err != nil {
+			return err
+		}
 	}
 	if c.Kind == spec.Write {
 		if err := h.chargeWrites(m); err != nil {
@@ -163,7 +175,11 @@ func (h *host) find(args [][]byte) (*dispatch.Command, connHandler, error) {
 		return c, nil, nil
 	case c == nil:
 		return findConn(args, h.Version)
-	case c.Children != nil && len(args) > 1:
+	}
+	switch sub := findFieldsetCommand(c, args); {
+	case sub != nil && sub.Accepts(len(args)):
+		return &sub.Command, sub.run, nil
+	case sub == nil && c.Children != nil && len(args) > 1:
 		return nil, nil, errUnknownScriptCommand
 	}
 	return nil, nil, errScriptArity
@@ -244,6 +260,8 @@ func (h *host) Permits(args [][]byte) (ok, known bool) {
 		if c, _, err = findConn(args, h.Version); err != nil {
 			return false, errors.Is(err, errForbiddenInScript)
 		}
+	} else if sub := findFieldsetCommand(c, args); sub != nil {
+		c = &sub.Command
 	}
 	reason := h.perms.decoded.Check(c.Spec(), args).Reason
 	return reason == permission.Allowed || reason == permission.DeniedPattern, true
