@@ -24,6 +24,7 @@ var minVersions = map[string]uint64{
 	"raft.group": 12, "raft.group|cancel": 13, "raft.inspect|encryption": 13, "raft.upgrade": 13,
 	"raft.deldocs": 13, "raft.demote": 13, "raft.promote": 13,
 	"-hotkeys|get": 13, "-hotkeys|help": 13, "-hotkeys|reset": 13, "-hotkeys|start": 13, "-hotkeys|stop": 13,
+	"backup": 15, "blmovem": 15, "himport": 15, "lmovem": 15, "sdiffcard": 15, "sunioncard": 15,
 }
 
 const needsVersionFormat = "A rule can name this command once all nodes run a version of raftkv that knows cluster version %d: " +
