@@ -71,6 +71,9 @@ func (c *Command) FlagNames() []string {
 	if c.MovableKeys() {
 		names = append(names, "movablekeys")
 	}
+	if c.Runs != NoScriptRef {
+		names = append(names, "script_runner")
+	}
 	return names
 }
 

@@ -287,7 +287,7 @@ func (r *infoReport) stats() {
 	r.field("pubsub_channels", a.Channels.Count())
 	r.field("pubsub_patterns", a.Patterns.Count())
 	r.field("pubsubshard_channels", a.Shards.Count())
-	for _, none := range []string{"latest_fork_usec", "total_forks", "migrate_cached_sockets"} {
+	for _, none := range []string{"latest_fork_usec", "total_forks", "migrate_cached_sockets", "hash_templates", "hash_template_keys"} {
 		r.field(none, 0)
 	}
 	t := a.Tracking

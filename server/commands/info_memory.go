@@ -116,6 +116,7 @@ func (r *infoReport) scripts() {
 	}
 	n := r.dataStats().scripts
 	r.size("used_memory_lua", uint64(n.Bytes+n.LibraryBytes))
+	r.field("used_memory_hash_templates", 0)
 	r.field("used_memory_scripts_eval", n.Bytes)
 	r.field("number_of_cached_scripts", n.Known)
 	r.field("number_of_functions", n.Functions)

@@ -83,6 +83,7 @@ func cmdMemoryStats(s caller, _ [][]byte, w *resp.Writer) error {
 	scripts := s.shared.Machine.Scripts()
 	f.count("lua.caches", scripts.Bytes)
 	f.count("functions.caches", scripts.LibraryBytes)
+	f.count("hash.templates", 0)
 	f.count("overhead.total", 0)
 	f.count("keys.count", int64(keys))
 	f.count("keys.bytes-per-key", int64(data)/int64(max(keys, 1)))

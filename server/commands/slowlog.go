@@ -58,16 +58,24 @@ func cmdSlowlogGet(s caller, args [][]byte, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
+	// Older go-redis releases do not consume a seventh element, and then fail to parse the rest of the reply.
+	fields := 6
+	if s.reportsRedis(8, 10) {
+		fields++
+	}
 	w.Array(len(list))
 	for i := range list {
 		e := &list[i]
-		w.Array(6)
+		w.Array(fields)
 		w.Int(e.ID)
 		w.Int(e.At)
 		w.Int(e.Took)
 		writeStrings(w, e.Args)
 		w.BulkString(e.Addr)
 		w.BulkString(e.Name)
+		if fields > 6 {
+			w.Int(int64(max(e.ArgCount, len(e.Args)))) // an older node sends no count
+		}
 	}
 	return nil
 }

@@ -38,6 +38,7 @@ const (
 	hintImport     = hintReplicaOf + "; to bring in the data of a Redis, run raftkv import"
 	hintSlots      = "one group of nodes serves all slots; use RAFT.JOIN and RAFT.LEAVE to change it"
 	hintRewriteAOF = "every write is in the Raft log already; use RAFT.SNAPSHOT or BGSAVE to cut it"
+	hintBackup     = "run raftkv backup, or start the nodes with --backup-to and use RAFT.BACKUP; see raftkv help backup"
 	hintFailover   = "use RAFT.TRANSFER"
 	hintReset      = "a node's identity never changes; use RAFT.LEAVE"
 	hintSlotStats  = "one group of nodes serves all slots; use INFO and CLUSTER COUNTKEYSINSLOT"
@@ -69,14 +70,51 @@ func unsupportedCommands() []command {
 			spec.KeyAt(3, spec.RW|spec.Access|spec.Delete),
 			{Flags: spec.RW | spec.Access | spec.Delete | spec.Incomplete, Keyword: "KEYS", StartFrom: -2, Last: -1, Step: 1},
 		},
-		Syntax: `host port <key | ""> destination-db timeout [COPY] [REPLACE] [AUTH password | AUTH2 username password] [KEYS key [key ...]]`,
+		CallKeys: migrateKeys,
+		Syntax:   `host port <key | ""> destination-db timeout [COPY] [REPLACE] [AUTH password | AUTH2 username password] [KEYS key [key ...]]`,
 	}
 	return []command{
 		unsupported(server("BGREWRITEAOF", "", "1.0.0", replication), hintRewriteAOF),
+		declBackup(),
 		unsupported(server("COMMANDLOG", "subcommand [argument ...]", "8.1.0", spec.Admin|spec.Loading|spec.Stale), "only slow commands are logged; use SLOWLOG"),
 		unsupported(migrate, "keys stay in the cluster; copy them with a client"),
 		unsupported(server("TRIMSLOTS", "RANGES numranges start-slot end-slot [start-slot end-slot ...]", "8.4.0", spec.Admin|spec.NoScript), hintFlushSlots),
 	}
+}
+
+// migrateKeys locates the keys of a MIGRATE call. A password may look like the option KEYS.
+func migrateKeys(args [][]byte) (keys []spec.KeyPos) {
+	const flags, key, firstOption = spec.RW | spec.Access | spec.Delete, 3, 6
+	for i := firstOption; i < len(args); i++ {
+		switch spec.Upper(args[i]) {
+		case "AUTH":
+			i++
+		case "AUTH2":
+			i += 2
+		case "KEYS":
+			for i++; i < len(args) && len(args[key]) == 0; i++ {
+				keys = append(keys, spec.KeyPos{Pos: i, Flags: flags})
+			}
+			return keys
+		}
+	}
+	return []spec.KeyPos{{Pos: key, Flags: flags}}
+}
+
+func declBackup() command {
+	const since = "8.10.0"
+	all := command{Command: spec.Command{
+		Name: "BACKUP", Group: spec.Server, Since: since, Cost: "Depends on subcommand.",
+		Summary: "A container for Redis's backup commands, which are not available.",
+	}}
+	sub := func(name string, flags spec.Flags) command {
+		return unsupported(spec.Command{Name: name, Container: all.Name, Group: spec.Server, Since: since, Flags: spec.Admin | flags}, hintBackup)
+	}
+	all.sub = []command{
+		sub("ABORT", spec.NoScript), sub("CLEANUP", spec.NoScript), helpCommand(all.Name, spec.Server, spec.Loading|spec.Stale, since),
+		sub("LIST", spec.Stale), sub("SEAL", spec.NoScript), sub("START", spec.NoScript), sub("STATUS", spec.Stale),
+	}
+	return all
 }
 
 // clusterUnsupported returns the CLUSTER subcommands that are deliberately not implemented.

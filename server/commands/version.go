@@ -1,6 +1,10 @@
 package commands
 
-import "github.com/raftkv/raftkv/fsm/feature"
+import (
+	"fmt"
+
+	"github.com/raftkv/raftkv/fsm/feature"
+)
 
 // RedisVersion is the Redis version reported to clients. It is below 8, because applications expect
 // JSON and search from Redis 8, and so that clients use CLUSTER SLOTS.
@@ -18,4 +22,11 @@ func (s caller) redisVersion() string {
 		return formerRedisVersion
 	}
 	return RedisVersion
+}
+
+// reportsRedis reports whether redisVersion is at least the given release.
+func (s caller) reportsRedis(major, minor int) bool {
+	var gotMajor, gotMinor int
+	_, _ = fmt.Sscanf(s.redisVersion(), "%d.%d", &gotMajor, &gotMinor) // the flag has been validated
+	return gotMajor > major || gotMajor == major && gotMinor >= minor
 }

@@ -10,17 +10,21 @@ const (
 	whyNoBus      = "there is no cluster bus: nodes use Raft"
 	whyMoves      = "slots move by RAFT.GROUP, at the speed of move-rate"
 	whyCommandLog = "only slow commands are logged"
+	whyTemplates  = "hashes do not share their field names"
+	whyBackup     = "BACKUP is not available: use raftkv backup"
 	whyNoRDMA     = "RDMA is not supported"
 )
 
 // laterInert lists the Inert settings that are hidden in Redis 7.2, or that only other versions have, up
-// to Redis 8.8 and Valkey 9.1. It is sorted by name.
+// to Redis 8.10 and Valkey 9.1. It is sorted by name.
 var laterInert = []*Setting{
 	{Name: "active-defrag-cycle-us", Default: "500", Type: number(0, 100000)},
 	{Name: "aof-load-corrupt-tail-max-size", Default: "0", Type: number(0, math.MaxInt64), Why: "a damaged file is never loaded in part"},
 	{Name: "array-slice-size", Default: "4096", Type: number(256, 65536)},
 	{Name: "array-sparse-kmax", Default: "10", Type: number(0, 256)},
 	{Name: "array-sparse-kmin", Default: "5", Type: number(0, 256)},
+	{Name: "backup-sealed-ttl", Default: "0", Type: number(0, math.MaxInt64), Why: whyBackup},
+	{Name: "backupdirname", Default: "backupdir", Type: text, Why: whyBackup},
 	{Name: "cluster-blacklist-ttl", Default: "60", Type: number(0, math.MaxInt64), Why: whyNoBus},
 	{Name: "cluster-compatibility-sample-ratio", Default: "0", Type: number(0, 100), Why: "--cross-slot count counts the commands that use several slots"},
 	{Name: "cluster-config-save-behavior", Default: "sync", Type: oneOf("sync", "best-effort"), Why: whyNoBus},
@@ -42,6 +46,11 @@ var laterInert = []*Setting{
 	{Name: "events-per-io-thread", Default: "2", Type: number(0, math.MaxInt32)},
 	{Name: "extended-redis-compatibility", Default: "no", Type: yesNo, Why: "a node always presents itself as Redis"},
 	{Name: "gopher-enabled", Default: "no", Type: yesNo, Why: "Gopher is not supported"},
+	{Name: "hash-max-template-entries", Default: "0", Type: number(0, math.MaxInt64), Why: whyTemplates},
+	{Name: "hash-min-template-entries", Default: "0", Type: number(0, math.MaxInt64), Why: whyTemplates},
+	{Name: "hash-rdb-load-max-template-entries", Default: "0", Type: number(0, math.MaxInt64), Why: whyTemplates},
+	{Name: "hash-rdb-load-min-template-entries", Default: "0", Type: number(0, math.MaxInt64), Why: whyTemplates},
+	{Name: "hash-rdb-load-template-disassembly-threshold", Default: "0", Type: number(0, math.MaxInt64), Why: whyTemplates},
 	{Name: "import-mode", Default: "no", Type: yesNo, rejects: allBut("no"), Why: "keys would still expire and be evicted: use raftkv import"},
 	{Name: "io-threads-always-active", Default: "no", Type: yesNo},
 	{Name: "key-load-delay", Default: "0", Type: number(math.MinInt32, math.MaxInt32)},
@@ -55,14 +64,18 @@ var laterInert = []*Setting{
 	{Name: "min-string-size-avoid-copy-reply", Default: "16384", Type: number(0, math.MaxInt32)},
 	{Name: "min-string-size-avoid-copy-reply-threaded", Default: "65536", Type: number(0, math.MaxInt32)},
 	{Name: "prefetch-batch-max-size", Default: "16", Type: number(0, 128)},
+	{Name: "preload-file", Type: text, rejects: allBut(""), Why: "the file would not be loaded: use raftkv import or raftkv restore"},
 	{Name: "rdb-key-save-delay", Default: "0", Type: number(math.MinInt32, math.MaxInt32)},
 	{Name: "rdb-version-check", Default: "strict", Type: oneOf("strict", "relaxed"), Why: "a file of an unknown version is never loaded"},
 	{Name: "rdma-bind", Type: text, Why: whyNoRDMA},
 	{Name: "rdma-port", Default: "0", Type: port, rejects: allBut("0"), Why: whyNoRDMA},
+	{Name: "repl-compression", Default: "0", Type: number(0, 22), Why: whyRaftLog},
+	{Name: "repl-compression-max-latency", Default: "100", Type: number(0, math.MaxInt32), Why: whyRaftLog},
 	{Name: "repl-rdb-channel", Default: "yes", Type: yesNo, Why: whyRaftLog},
 	{Name: "replica-full-sync-buffer-limit", Default: "0", Type: size(0), Why: whyRaftLog},
 	{Name: "slot-migration-max-failover-repl-bytes", Default: "0", Type: custom(sizeOrUnlimited), Why: whyMoves},
 	{Name: "tls-auto-reload-interval", Default: "0", Type: number(0, math.MaxInt32), Why: "changed certificate files are always reloaded"},
+	{Name: "tls-expected-peer-name", Type: text, rejects: allBut(""), Why: "the name would not be checked: nodes authenticate each other as raftkv help security describes"},
 	{Name: "ts-num-threads", Default: "3", Type: number(1, 16), Why: "queries across groups need no threads of their own"},
 	{Name: "use-exit-on-panic", Default: "no", Type: yesNo},
 	{Name: "vset-force-single-threaded-execution", Default: "no", Type: yesNo},

@@ -58,7 +58,7 @@ type Config struct {
 	SentinelPass      Secret        `group:"clients" name:"sentinel-requirepass" placeholder:"PASSWORD" help:"Separate password for --sentinel-addr. It only allows clients to find the master."`
 	SentinelNoPass    bool          `group:"clients" name:"sentinel-nopass" help:"Let clients on --sentinel-addr find the master without a password."`
 	SentinelName      string        `group:"clients" default:"${sentinelName}" help:"Master name reported to Sentinel clients. Use the same value on all nodes."`
-	RedisVersion      string        `group:"clients" placeholder:"X.Y.Z" help:"Redis version that HELLO and INFO report, for clients that check it before they use a newer command (default: 7.4.7). It changes no behavior. Use the same value on all nodes."`
+	RedisVersion      string        `group:"clients" placeholder:"X.Y.Z" help:"Redis version that HELLO and INFO report, for clients that check it before they use a newer command (default: 7.4.7). From 8.10.0, SLOWLOG GET also returns argument counts; nothing else changes. Use the same value on all nodes."`
 	SearchErrorCodes  bool          `group:"clients" help:"Start the errors of search queries with Redis 8.8's codes, such as SEARCH_SYNTAX. Libraries that expect the texts of earlier versions may then not recognize them. Use the same value on all nodes."`
 	DebugCommand      string        `setting:"enable-debug-command"`
 	LeaderWait        time.Duration `group:"clients" placeholder:"DURATION" help:"How long a request waits for a leader before it is refused (default: 3s, or 10s with --network wan)."`

@@ -32,6 +32,8 @@ type Entry struct {
 	Addr string // client address
 	Name string // client name
 
+	ArgCount int // the number of arguments before truncation, including the name
+
 	// Added orders the entries of several nodes. It is in Unix microseconds, and unique in a Log.
 	Added int64
 }
@@ -52,7 +54,7 @@ func (l *Log) KeepsRequest(at time.Time, took time.Duration) bool {
 
 // Add assigns e an ID and records it with a truncated, redacted copy of args.
 func (l *Log) Add(e Entry, args [][]byte) {
-	if l.MaxArgs == nil {
+	if e.ArgCount = len(args); l.MaxArgs == nil {
 		e.Args = truncate(HideSecrets(args))
 	} else {
 		e.Args = truncateTo(HideSecrets(args), int(l.MaxArgs.Load()), int(l.MaxArgLen.Load()))
