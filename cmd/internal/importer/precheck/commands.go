@@ -45,7 +45,7 @@ func (s *checker) countCommands(n *node) {
 		s.add(unchecked, "The commands in use: INFO has no commandstats. Compare your application with raftkv help commands.")
 	}
 	if n.info["valkey_version"] != "" || n.major() >= 8 {
-		s.add(unchecked, "Command options. RaftKV supports the options of data commands up to Redis 8.8 and Valkey 9.1; "+
+		s.add(unchecked, "Command options. RaftKV supports the options of data commands up to Redis 8.10 and Valkey 9.1; "+
 			"search your application for later ones.")
 	}
 }

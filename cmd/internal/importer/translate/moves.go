@@ -10,7 +10,7 @@ import (
 )
 
 // Redis 8.10 and 8.12 replicate their move commands without the moved elements, so Lua scripts
-// emulate the commands.
+// emulate the commands. The target may be a cluster that does not have LMOVEM yet.
 var (
 	//go:embed lmovem.lua
 	lmovemScript []byte
@@ -36,6 +36,11 @@ func lmovem(dst []command, args command, _ int64) ([]command, string) {
 		return nil, malformed
 	}
 	return append(dst, evalMove(lmovemScript, args, bytes.ToUpper(args[3]), bytes.ToUpper(args[4]), args[6], bytes.ToUpper(args[7]))), ""
+}
+
+// blmovem translates BLMOVEM, which has a timeout after the two ends.
+func blmovem(dst []command, args command, now int64) ([]command, string) {
+	return lmovem(dst, slices.Concat(args[:5], args[6:]), now)
 }
 
 // zmove translates ZMOVE source destination <MIN | MAX | BYSCORE min max> [COUNT n].

@@ -124,6 +124,9 @@ type rule struct {
 // malformed is the reason given for arguments that no real server would send.
 const malformed = "its arguments are malformed"
 
+// noFieldsets is the reason given for HIMPORT, which Redis 8.10 propagates as RESTORE.
+const noFieldsets = "it depends on a fieldset of the source's client: import again when no client uses HIMPORT"
+
 // rules lists the commands that may need rewriting.
 var rules = map[string]rule{
 	"EXPIRE": {minArgs: 3, apply: absoluteExpire("PEXPIREAT", 1000)}, "PEXPIRE": {minArgs: 3, apply: absoluteExpire("PEXPIREAT", 1)},
@@ -135,8 +138,9 @@ var rules = map[string]rule{
 	"HSETEX": {minArgs: 6, apply: hsetex}, "HPEXPIREAT": {minArgs: 6, apply: hpexpireat},
 	"XADD": {minArgs: 5, apply: xadd}, "XTRIM": {minArgs: 4, apply: xtrim},
 	"EVAL":   {minArgs: 3, apply: eval},
-	"LMOVEM": {minArgs: 5, apply: lmovem, keys: moveKeys},
-	"ZMOVE":  {minArgs: 4, apply: zmove, keys: moveKeys}, "ZMOVEMEMBER": {minArgs: 6, apply: zmovemember, keys: moveKeys},
+	"LMOVEM": {minArgs: 5, apply: lmovem, keys: moveKeys}, "BLMOVEM": {minArgs: 6, apply: blmovem, keys: moveKeys},
+	"HIMPORT": {apply: unsupported(noFieldsets)},
+	"ZMOVE":   {minArgs: 4, apply: zmove, keys: moveKeys}, "ZMOVEMEMBER": {minArgs: 6, apply: zmovemember, keys: moveKeys},
 	"SADDEX": {minArgs: 5, apply: saddex}, "SPEXPIREAT": {apply: unsupported(noMemberExpiry)}, "SPERSIST": {apply: drop},
 	"BLESS":  {minArgs: 3, apply: bless, keys: blessKeys},
 	"SFLUSH": slotRule, "TRIMSLOTS": slotRule, "CLUSTER": slotRule,

@@ -34,6 +34,7 @@ var translated = [][2]string{
 	{"HSETEX h XX FXX EX 5 FIELDS 1 f v", "HSETEX h PXAT 6000 FIELDS 1 f v"},
 	{"DELIFEQ k v", "DEL k"},
 	{"LMOVEM a b LEFT RIGHT", "LMOVE a b LEFT RIGHT"},
+	{"BLMOVEM a b LEFT RIGHT 0", "LMOVE a b LEFT RIGHT"},
 	{"SADDEX s MNX KEEPTTL MEMBERS 2 MEMBERS b", "SADD s MEMBERS b"},
 	{"SPERSIST s MEMBERS 1 a", ""},
 	{"BLESS CLEAR k NO-EVICT", ""},
@@ -61,7 +62,7 @@ var refused = [][2]string{
 	{"EVAL math.random() 1 k", "k"},
 	{"TRIMSLOTS RANGES 1 0 5", ""}, {"SFLUSH 0 5", ""}, {"CLUSTER FLUSHSLOT 5", ""}, {"RAFT.FENCE SET k v", "k"},
 	{"SET k v NEWER", "k"}, {"SET k", "k"}, {"EXPIRE k 9223372036854775807", "k"}, {"MSETEX 2 a b", ""}, {"MSETEX 1 k v EX", "k"},
-	{"LMOVEM k d LEFT LEFT COUNT 0 OBO", "k"}, {"ZMOVE k d MIDDLE", "k"}, {"ZMOVEMEMBER k d MEMBERS 2 a", "k"}, {"SADDEX k MEMBERS 2 a", "k"},
+	{"HIMPORT SET k 1:f, v", "k"}, {"LMOVEM k d LEFT LEFT COUNT 0 OBO", "k"}, {"ZMOVE k d MIDDLE", "k"}, {"ZMOVEMEMBER k d MEMBERS 2 a", "k"}, {"SADDEX k MEMBERS 2 a", "k"},
 	{"SPEXPIREAT k 5 MEMBERS 1 a", "k"}, {"BLESS SET k NO-EVICT", "k"},
 	{"HSETEX k FIELDS 2 f v", "k"}, {"XTRIM k MAXLEN 1 NEWER", "k"}, {"GEOSEARCHSTORE k s x", "k"},
 }
@@ -153,6 +154,9 @@ HSETEX h FIELDS 1 c 1 FNX PX 1000000
 HSETEX h FXX KEEPTTL FIELDS 1 a 2
 HSETEX h XX FXX EX 3000 FIELDS 1 b 3
 HSETEX h NX FIELDS 1 e 2
+HSETEX h PXAT 9000000000000000 FIELDS 1 late 1
+HPEXPIREAT h 8000000000000000 FIELDS 1 late
+HDEL h late
 HSETEX h PXAT 1 FIELDS 2 b 2 e 1
 HEXPIRE h 1500 FIELDS 1 z
 HINCRBYFLOAT h z 1.5
