@@ -27,6 +27,8 @@ func TestGrowthIsABound(t *testing.T) {
 	rare = append(rare, writes("RPUSH items a b", "LSET items 0 "+long, "LINSERT items AFTER b "+long)...)
 	rare = append(rare, writes("LMOVE items "+long+" LEFT LEFT", "SADD members "+long, "SDIFFSTORE difference members none",
 		"ZADD scored 1 "+long, "ZINTERSTORE common 1 scored", "ZDIFFSTORE remaining 2 scored none")...)
+	rare = append(rare, writes("SORT members ALPHA STORE sorted", "XGROUP CREATECONSUMER rare g "+long,
+		"LMOVEM items moved LEFT LEFT COUNT 9 BULK", "HIMPORT SET imported 1:f, "+long)...)
 	for i := range tier.Size(40_000, 100_000) {
 		cmd := g.command()
 		if i < len(rare) {
@@ -54,7 +56,7 @@ func TestGrowthIsABound(t *testing.T) {
 	for _, name := range []string{
 		"COPY", "SETRANGE", "APPEND", "MSET", "SET", "HSET", "HSETNX", "HINCRBY", "HINCRBYFLOAT", "HEXPIRE", "HPEXPIREAT", "HSETEX",
 		"SADD", "SUNIONSTORE", "SDIFFSTORE", "SETBIT", "BITFIELD", "BITOP", "PFADD", "PFMERGE",
-		"LPUSH", "RPUSHX", "LSET", "LINSERT", "LMOVE", "SORT",
+		"LPUSH", "RPUSHX", "LSET", "LINSERT", "LMOVE", "LMOVEM", "SORT",
 		"ZADD", "ZINCRBY", "ZUNIONSTORE", "ZRANGESTORE", "ZINTERSTORE", "ZDIFFSTORE", "GEOADD", "GEOSEARCHSTORE", "GEORADIUS",
 		"XADD", "CREATE", "CREATECONSUMER", "XREADGROUP", "RESTORE", "RESTORE-ASKING",
 	} {

@@ -294,6 +294,7 @@ func TestNotificationsOfEveryWrite(t *testing.T) {
 		"FT.ALIASADD", "FT.ALIASDEL", "FT.ALIASUPDATE", "FT.ALTER", "FT.CREATE", "FT.DICTADD", "FT.DICTDEL", "FT.SYNUPDATE", // they change no key
 		"FT._ALIASADDIFNX", "FT._ALIASDELIFX", "FT._ALTERIFNX", "FT._CREATEIFNX", // likewise
 		"FT.DROP", "FT.DROPINDEX", "FT._DROPIFX", "FT._DROPINDEXIFX", "RAFT.DELDOCS", // they delete keys as DEL does
+		"BLMOVEM", "HIMPORT|SET", "LMOVEM", // no reference server has them; see tests/scripts/notifications/redis810.txt
 		"RAFT.FENCE", "RAFT.ONCE", "RAFT.SESSION", // the wrapped command notifies
 		"RAFT.IMPORT|CLEAR", "RAFT.IMPORT|CLOSE", "RAFT.IMPORT|LIST", "RAFT.IMPORT|OPEN", "RAFT.IMPORT|RUN", // the step's commands notify
 	} {

@@ -82,10 +82,10 @@ var keyed = []string{
 	"HSET @ f v g w", "HSETNX @ f v", "HGETDEL @ FIELDS 1 f", "HGETEX @ EX 900 FIELDS 1 f", "HSETEX @ EX 900 FIELDS 1 f v", "HSTRLEN @ f", "HVALS @", "HEXPIRE @ 900 FIELDS 1 f", "HEXPIREAT @ 9999999999 FIELDS 1 f", "HEXPIRETIME @ FIELDS 1 f", "HPERSIST @ FIELDS 1 f",
 	"HPEXPIRE @ 900000 FIELDS 1 f", "HPEXPIREAT @ 9999999999999 FIELDS 1 f", "HPEXPIRETIME @ FIELDS 1 f", "HPTTL @ FIELDS 1 f", "HTTL @ FIELDS 1 f",
 
-	"BLMOVE @ @ LEFT RIGHT 1", "BLMPOP 1 2 @ @ LEFT", "BLPOP @ @ 1", "BRPOP @ @ 1", "BRPOPLPUSH @ @ 1", "LINDEX @ 0", "LINSERT @ BEFORE a b", "LLEN @", "LMOVE @ @ LEFT RIGHT", "LMPOP 2 @ @ LEFT", "LPOP @", "LPOP @ 2",
+	"BLMOVE @ @ LEFT RIGHT 1", "BLMPOP 1 2 @ @ LEFT", "BLPOP @ @ 1", "BRPOP @ @ 1", "BRPOPLPUSH @ @ 1", "LINDEX @ 0", "LINSERT @ BEFORE a b", "LLEN @", "LMOVE @ @ LEFT RIGHT", "LMOVEM @ @ LEFT RIGHT COUNT 2 BULK", "BLMOVEM @ @ LEFT RIGHT 1", "LMPOP 2 @ @ LEFT", "LPOP @", "LPOP @ 2",
 	"LPOS @ a", "LPUSH @ a b", "LPUSHX @ a", "LRANGE @ 0 -1", "LREM @ 0 a", "LSET @ 0 a", "LTRIM @ 0 -1", "RPOP @", "RPOPLPUSH @ @", "RPUSH @ a b", "RPUSHX @ a",
 
-	"SADD @ a b", "SCARD @", "SDIFF @ @ @", "SDIFFSTORE @ @ @", "SINTER @ @ @", "SINTERCARD 2 @ @", "SINTERSTORE @ @ @", "SISMEMBER @ a", "SMEMBERS @", "SMISMEMBER @ a b", "SMOVE @ @ a", "SPOP @", "SPOP @ 2",
+	"SADD @ a b", "SCARD @", "SDIFF @ @ @", "SDIFFSTORE @ @ @", "SINTER @ @ @", "SINTERCARD 2 @ @", "SDIFFCARD 2 @ @", "SUNIONCARD 2 @ @ APPROX", "HIMPORT SET @ fields a", "SINTERSTORE @ @ @", "SISMEMBER @ a", "SMEMBERS @", "SMISMEMBER @ a b", "SMOVE @ @ a", "SPOP @", "SPOP @ 2",
 	"SRANDMEMBER @", "SRANDMEMBER @ -2", "SREM @ a b", "SSCAN @ 0", "SUNION @ @ @", "SUNIONSTORE @ @ @",
 
 	"BZMPOP 1 2 @ @ MIN", "BZPOPMAX @ @ 1", "BZPOPMIN @ @ 1", "ZADD @ 1 a 2 b", "ZADD @ XX INCR 1 a", "ZCARD @", "ZCOUNT @ -inf +inf", "ZDIFF 2 @ @", "ZDIFFSTORE @ 2 @ @", "ZINCRBY @ 1 a", "ZINTER 2 @ @", "ZINTERCARD 2 @ @",

@@ -102,6 +102,10 @@ var words = map[string]func(*Generator) string{
 	"end":            (*Generator).bound,
 	"entries-added":  (*Generator).count,
 	"entries-read":   (*Generator).count,
+	"exactly":        (*Generator).count,
+	"fieldset-name":  (*Generator).fieldset,
+	"maxcount":       (*Generator).count,
+	"maxsize":        func(g *Generator) string { return g.pick("1", "100", "200", "1000") },
 	"field":          (*Generator).member,
 	"frequency":      func(g *Generator) string { return g.pick("0", "7", "255", "256", "-1") },
 	"key1":           func(g *Generator) string { return string(g.key()) },
@@ -392,6 +396,9 @@ func (g *Generator) fit(args [][]byte) {
 		}
 	}
 }
+
+// fieldset returns encoded fields, which a state machine gets in place of a fieldset's name.
+func (g *Generator) fieldset() string { return g.pick("1:a,", "1:a,", "1:b,1:a,") }
 
 // id returns a stream ID. New IDs grow slowly, so that other commands hit existing entries.
 func (g *Generator) id() string {
