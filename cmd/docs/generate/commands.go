@@ -39,6 +39,6 @@ func commands() (string, error) {
 	}
 	slices.Sort(refused)
 	b.WriteString("### Refused\n\nThese commands return an error that suggests an alternative:\n" + wrap(strings.Join(refused, ", ")+".", "") + "\n")
-	b.WriteString("### Missing\n\nRedis 8.8 and Valkey 9.1 commands missing for supported data types:\n\n" + entryList(reference.Missing()))
+	b.WriteString("### Missing\n\nCommands of Redis and Valkey that are missing for supported data types:\n\n" + entryList(reference.Missing()))
 	return b.String(), nil
 }
