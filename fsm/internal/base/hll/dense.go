@@ -1,6 +1,9 @@
 package hll
 
-import "bytes"
+import (
+	"bytes"
+	"encoding/binary"
+)
 
 // getDense returns register i, which occupies bits 6i to 6i+5 counting from the least significant
 // bit of the first byte.
@@ -31,31 +34,55 @@ func put(b []byte, shift int, rank uint8) {
 	}
 }
 
-// eachQuad calls fn for each group of four registers, which occupy three bytes.
-func eachQuad(row []byte, fn func(i int, a, b, c, d uint8)) {
-	for i := 0; i < registers; i += 4 {
+// A word holds eight registers in its low 48 bits, and a block of 24 bytes holds four words.
+const (
+	blockSize = 24
+	wordBits  = 48
+	wordMask  = 1<<wordBits - 1
+	highBits  = 0x820820820820 // the highest bit of each register
+)
+
+func loadBlock(b *[blockSize]byte) (w0, w1, w2, w3 uint64) {
+	x, y, z := binary.LittleEndian.Uint64(b[:]), binary.LittleEndian.Uint64(b[8:]), binary.LittleEndian.Uint64(b[16:])
+	return x & wordMask, (x>>48 | y<<16) & wordMask, (y>>32 | z<<32) & wordMask, z >> 16
+}
+
+// maxOfWords returns the larger of each pair of registers.
+func maxOfWords(a, b uint64) uint64 {
+	differ := a ^ b
+	low := (a | highBits) - b&^highBits            // a high bit stays set if a's low five bits are at least b's
+	atLeast := (a&differ | low&^differ) & highBits // the high bits decide wherever they differ
+	return b ^ differ&(atLeast<<1-atLeast>>5)
+}
+
+// mergeDense raises each register of row to that of other.
+func mergeDense(row, other *[rowSize]byte) {
+	for at := 0; at <= rowSize-blockSize; at += blockSize {
+		block := (*[blockSize]byte)(row[at:])
+		a0, a1, a2, a3 := loadBlock(block)
+		b0, b1, b2, b3 := loadBlock((*[blockSize]byte)(other[at:]))
+		w0, w1, w2, w3 := maxOfWords(a0, b0), maxOfWords(a1, b1), maxOfWords(a2, b2), maxOfWords(a3, b3)
+		binary.LittleEndian.PutUint64(block[:], w0|w1<<48)
+		binary.LittleEndian.PutUint64(block[8:], w1>>16|w2<<32)
+		binary.LittleEndian.PutUint64(block[16:], w2>>32|w3<<16)
+	}
+}
+
+// countDense estimates the cardinality of dense registers.
+func countDense(row []byte) uint64 {
+	var counts [4][64]uint32 // adjacent registers often have equal ranks, and would wait for a single counter
+	for ; len(row) >= 3; row = row[3:] {
 		v := uint(row[0]) | uint(row[1])<<8 | uint(row[2])<<16
-		fn(i, uint8(v&63), uint8(v>>6&63), uint8(v>>12&63), uint8(v>>18&63))
-		row = row[3:]
+		counts[0][v&63]++
+		counts[1][v>>6&63]++
+		counts[2][v>>12&63]++
+		counts[3][v>>18]++
 	}
-}
-
-// histogram counts the registers of each rank. Adjacent registers often have equal ranks, so it uses four rows to
-// avoid a dependency chain on a single counter.
-type histogram [4][64]int
-
-func (t *histogram) add(a, b, c, d uint8) {
-	t[0][a&63]++
-	t[1][b&63]++
-	t[2][c&63]++
-	t[3][d&63]++
-}
-
-func (t *histogram) ranks() *[64]int {
-	for rank := range t[0] {
-		t[0][rank] += t[1][rank] + t[2][rank] + t[3][rank]
+	var ranks [64]int
+	for rank := range ranks {
+		ranks[rank] = int(counts[0][rank] + counts[1][rank] + counts[2][rank] + counts[3][rank])
 	}
-	return &t[0]
+	return estimate(&ranks)
 }
 
 // Patch overwrites part of a dense HyperLogLog.

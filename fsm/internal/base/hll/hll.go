@@ -22,8 +22,9 @@ const (
 	registers = 1 << indexBits
 
 	header         = 16
-	encodingOffset = 4 // offset of the encoding byte
-	cacheOffset    = 8 // offset of the cached cardinality, little-endian
+	rowSize        = registers * 6 / 8 // bytes of the dense registers
+	encodingOffset = 4                 // offset of the encoding byte
+	cacheOffset    = 8                 // offset of the cached cardinality, little-endian
 	stale          = 1 << 63
 
 	dense  = 0
@@ -33,7 +34,7 @@ const (
 )
 
 // DenseSize is the length of a dense HyperLogLog.
-const DenseSize = header + registers*6/8
+const DenseSize = header + rowSize
 
 // ErrCorrupt is returned when the runs of a sparse string do not add up to 16384 registers.
 var ErrCorrupt = errors.New("corrupt HyperLogLog")
@@ -100,9 +101,7 @@ func Count(b []byte) (n uint64, err error) {
 		return n, nil
 	}
 	if Dense(b) {
-		var t histogram
-		eachQuad(b[header:], func(_ int, a, b, c, d uint8) { t.add(a, b, c, d) })
-		return estimate(t.ranks()), nil
+		return countDense(b[header:]), nil
 	}
 	var ranks [64]int
 	err = eachRun(b, func(_ int, length int, rank uint8) { ranks[rank] += length })
@@ -110,75 +109,4 @@ func Count(b []byte) (n uint64, err error) {
 		return 0, err
 	}
 	return estimate(&ranks), nil
-}
-
-// Union accumulates the per-register maximum of several HyperLogLogs.
-type Union struct {
-	ranks [registers]uint8
-	dense bool
-}
-
-// Add adds one element to the union.
-func (u *Union) Add(element []byte) {
-	register, rank := Place(element)
-	u.ranks[register] = max(u.ranks[register], rank)
-}
-
-// Merge adds a HyperLogLog to the union.
-func (u *Union) Merge(b []byte) error {
-	if Dense(b) {
-		u.dense = true
-		eachQuad(b[header:], func(i int, a, b, c, d uint8) {
-			r := u.ranks[i : i+4 : i+4]
-			r[0], r[1], r[2], r[3] = max(r[0], a), max(r[1], b), max(r[2], c), max(r[3], d)
-		})
-		return nil
-	}
-	return eachRun(b, func(first, length int, rank uint8) {
-		if rank > 0 {
-			for i := first; i < first+length; i++ {
-				u.ranks[i] = max(u.ranks[i], rank)
-			}
-		}
-	})
-}
-
-// Count estimates the cardinality of the union.
-func (u *Union) Count() uint64 {
-	var t histogram
-	for r := u.ranks[:]; len(r) >= 4; r = r[4:] {
-		t.add(r[0], r[1], r[2], r[3])
-	}
-	return estimate(t.ranks())
-}
-
-// Into merges the union into b. The result is dense if any input was dense or if it would exceed
-// sparseMax bytes. Like append, Into may reuse b.
-func (u *Union) Into(b []byte, sparseMax int) (sum []byte, err error) {
-	if u.dense {
-		if b, err = ToDense(b); err != nil {
-			return nil, err
-		}
-	}
-	var from runPos
-	for register, rank := range u.ranks[:] {
-		switch {
-		case rank == 0:
-		case Dense(b):
-			setDense(b[header:], register, rank)
-		default:
-			if b, _, err = from.setSparse(b, register, rank, sparseMax); err != nil {
-				return nil, err
-			}
-		}
-	}
-	Stale(b)
-	return b, nil
-}
-
-// Registers returns the ranks of all registers.
-func Registers(b []byte) ([]uint8, error) {
-	var u Union
-	err := u.Merge(b)
-	return u.ranks[:], err
 }

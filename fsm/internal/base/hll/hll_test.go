@@ -5,14 +5,34 @@ import (
 	"fmt"
 	"math/rand"
 	"testing"
+	"time"
 
+	"github.com/raftkv/raftkv/tests/support/cputime"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 const sparseMax = 3000
 
+// model is the reference: one byte for each register.
+type model struct{ ranks [registers]uint8 }
+
+func (u *model) Count() uint64 {
+	var counts [64]int
+	for _, rank := range u.ranks {
+		counts[rank]++
+	}
+	return estimate(&counts)
+}
+
+func (u *model) merge(b []byte) {
+	b, _ = ToDense(b)
+	for i := range u.ranks {
+		u.ranks[i] = max(u.ranks[i], getDense(b[header:], i))
+	}
+}
+
 // add updates the reference registers and reports whether they changed.
-func (u *Union) add(element []byte) bool {
+func (u *model) add(element []byte) bool {
 	register, rank := Place(element)
 	changed := u.ranks[register] < rank
 	u.ranks[register] = max(u.ranks[register], rank)
@@ -21,7 +41,7 @@ func (u *Union) add(element []byte) bool {
 
 func element(r *rand.Rand, among int) []byte { return fmt.Appendf(nil, "element:%d", r.Intn(among)) }
 
-func check(t *testing.T, b []byte, want *Union) {
+func check(t *testing.T, b []byte, want *model) {
 	t.Helper()
 	got, err := Registers(b)
 	if err != nil || !bytes.Equal(got, want.ranks[:]) {
@@ -41,7 +61,7 @@ func check(t *testing.T, b []byte, want *Union) {
 func TestAgainstModel(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
 	for _, among := range []int{1, 10, 500, 3000, 100_000} {
-		var want Union
+		var want model
 		b := New()
 		wide, _ := ToDense(New())
 		for i := range min(among*2, 8000) {
@@ -83,6 +103,7 @@ func TestInto(t *testing.T) {
 	for _, among := range []int{1, 5, 100, 700, 1500, 5000} {
 		for range tier.Size(5, 20) {
 			var u Union
+			var all model
 			b := New()
 			for range r.Intn(among) + 1 {
 				b, _, _ = Add(b, element(r, among), sparseMax)
@@ -96,12 +117,16 @@ func TestInto(t *testing.T) {
 				if err := u.Merge(one); err != nil {
 					t.Fatal(err)
 				}
+				all.merge(one)
+			}
+			if u.Count() != all.Count() {
+				t.Fatalf("Count = %d, want %d", u.Count(), all.Count())
 			}
 			want := bytes.Clone(b)
 			if u.dense {
 				want, _ = ToDense(want)
 			}
-			for register, rank := range u.ranks {
+			for register, rank := range all.ranks {
 				if rank > 0 && Dense(want) {
 					setDense(want[header:], register, rank)
 				} else if rank > 0 {
@@ -113,9 +138,72 @@ func TestInto(t *testing.T) {
 			if err != nil || !bytes.Equal(got, want) {
 				t.Fatalf("%v: %d bytes, want %d", err, len(got), len(want))
 			}
-			check(t, got, &u)
+			check(t, got, &all)
 		}
 	}
+}
+
+// Any bytes are dense registers, so every pair of ranks meets at every position of a block.
+func TestMergeDense(t *testing.T) {
+	r := rand.New(rand.NewSource(3))
+	for range 100 {
+		var u Union
+		var want model
+		for range 2 {
+			b, _ := ToDense(New())
+			r.Read(b[header:])
+			if err := u.Merge(b); err != nil {
+				t.Fatal(err)
+			}
+			want.merge(b)
+		}
+		got, err := u.Into(New(), sparseMax)
+		if err != nil {
+			t.Fatal(err)
+		}
+		check(t, got, &want)
+	}
+}
+
+// A union of two inputs takes less time than merging one of them register by register.
+func TestUnionSkipsSingleRegisters(t *testing.T) {
+	r := rand.New(rand.NewSource(4))
+	for _, tt := range []struct {
+		elements int
+		finish   func(u *Union, dest []byte)
+	}{
+		{20, func(u *Union, _ []byte) { u.Count() }},
+		{20_000, func(u *Union, dest []byte) { _, _ = u.Into(dest, sparseMax) }},
+	} {
+		b := New()
+		for range tt.elements {
+			b, _, _ = Add(b, element(r, 1<<30), sparseMax)
+		}
+		wide, _ := ToDense(b)
+		m, u := new(model), new(Union)
+		dest := append(make([]byte, 0, DenseSize), b...)
+		got, pass := minCPU(func() {
+			*u = Union{}
+			_, _ = u.Merge(b), u.Merge(b)
+			tt.finish(u, dest)
+		}), minCPU(func() { m.merge(wide) })
+		if got > pass {
+			t.Errorf("%d elements: the unions took %v, and the passes %v", tt.elements, got, pass)
+		}
+	}
+}
+
+// minCPU returns the CPU time of the fastest of several rounds of calls.
+func minCPU(f func()) time.Duration {
+	best := time.Hour
+	for range 5 {
+		best = min(best, cputime.Of(func() {
+			for range 200 {
+				f()
+			}
+		}))
+	}
+	return best
 }
 
 func TestSelfTest(t *testing.T) {
@@ -129,6 +217,8 @@ func FuzzAnyString(f *testing.F) {
 	f.Add([]byte("\x7f\xff"), []byte("a"))
 	f.Add([]byte("\x7f\xfe\x80"), []byte("a"))
 	f.Add([]byte("\x7f"), []byte("a"))
+	f.Add([]byte("\x7f\xfe\x81"), []byte("a"))
+	f.Add([]byte("\x7f\xff\x00"), []byte("a"))
 	f.Add([]byte("\x84\x3f\x7f\xbb"), []byte("abc"))
 	f.Fuzz(func(t *testing.T, runs, e []byte) {
 		b := append(New()[:header], runs...)
@@ -136,6 +226,9 @@ func FuzzAnyString(f *testing.F) {
 			t.Fatal("it is not valid")
 		}
 		before, err := Registers(b)
+		if err2 := new(Union).Merge(b); (err == nil) != (err2 == nil) {
+			t.Fatalf("%v, but Merge: %v", err, err2)
+		}
 		if text, err2 := Decode(b); (err == nil) != (err2 == nil) || err == nil && text == "" {
 			t.Fatalf("%v, decoded %q, %v", err, text, err2)
 		}
@@ -143,7 +236,7 @@ func FuzzAnyString(f *testing.F) {
 		if err != nil || err2 != nil {
 			return // the corruption may lie after this register
 		}
-		var want Union
+		var want model
 		copy(want.ranks[:], before)
 		if want.add(e) != changed {
 			t.Fatalf("Add: %v", changed)
