@@ -161,7 +161,7 @@ func (a *applier) end(before *published) {
 	m.observers.SetClient(0) // the expiry below, and at the start of the next entry, is not attributed to a client
 	m.prefetch.Drop()
 	m.prefetch.Keys.ExpectMember(m.keys, -1) // later reads must not use this entry's prefetch slot
-	a.expireAfterCommands()
+	a.expireAfterCommands(before.now)
 	m.keepUpInEntry()
 	m.keys.MoveCounts(&m.counts)
 	if m.keys.Offline() {

@@ -17,6 +17,12 @@ const (
 	// expirePerCommand is how many more are removed per logged command, so that large entries
 	// remove keys faster than they can add them.
 	expirePerCommand = 2
+	// expirePerMillisecond is how many more are removed per millisecond of log time while there is a
+	// backlog, so that neither a slow disk nor a trickle of small entries holds removal back. It takes
+	// about a third of a core.
+	expirePerMillisecond = 128
+	// maxExpireByTime caps that share of an entry at about 5 ms of work.
+	maxExpireByTime = 2048
 )
 
 // removeExpired removes up to limit expired keys and fields, unless active expiry is disabled.
@@ -28,17 +34,30 @@ func (a *applier) removeExpired(limit int) {
 
 // expireAfterCommands removes more expired data after the entry's commands have run. One command
 // can set a deadline on any number of hash fields, so each such field raises the limit by one.
-func (a *applier) expireAfterCommands() {
+// last is the log time before this entry.
+func (a *applier) expireAfterCommands(last int64) {
 	a.m.replies.Expire(a.now, expireBeforeCommands+expireWhenIdle+expirePerCommand*int(a.logged), a.system.Shards().Sharded())
 	a.system = a.m.group.EndEntry(a.system, a.budget.ShortOfMemory())
 	fieldExpiries := a.m.keys.TakeFieldExpiries()
 	switch {
 	case a.version() < feature.ScaledExpiry:
 	case a.logged == 0:
-		a.removeExpired(expireWhenIdle)
+		a.removeExpired(expireWhenIdle + a.expireByTime(last))
 	default:
-		a.removeExpired(expirePerCommand*int(a.logged) + fieldExpiries)
+		a.removeExpired(expirePerCommand*int(a.logged) + fieldExpiries + a.expireByTime(last))
 	}
+}
+
+// expireByTime returns how many removals the log time since last adds to this entry. It is 0 unless the
+// previous entry has left expired data behind.
+func (a *applier) expireByTime(last int64) int {
+	if a.now == last || a.version() < feature.Fixes810 {
+		return 0
+	}
+	if due, ok := a.m.keys.NextDue(); !ok || due > last {
+		return 0
+	}
+	return int(min(a.now-last, maxExpireByTime/expirePerMillisecond)) * expirePerMillisecond
 }
 
 // maxRewindRemovals caps how many expired keys one entry removes when the wall clock moves back.

@@ -62,6 +62,41 @@ func TestExpiredKeysAreRemovedIncrementally(t *testing.T) {
 	}
 }
 
+// A backlog shrinks with log time, however few the entries are, but no entry removes more than a bounded number.
+func TestBacklogShrinksWithTime(t *testing.T) {
+	const keys, idle, busy = 12_000, 512, 130
+	for _, version := range []uint64{feature.Fixes810 - 1, feature.Fixes810} {
+		r := rigAt(t, version)
+		var load entry.Proposal
+		for i := range keys {
+			load.Commands = append(load.Commands, writes(fmt.Sprintf("SET k%d v PX 1000", i))...)
+		}
+		r.apply(load)
+		waiting := keys
+		for _, step := range []struct {
+			pause         int64 // milliseconds
+			commands      int
+			fixed, byTime int
+		}{
+			{2000, 0, idle, 0}, // there was no backlog yet
+			{0, 0, idle, 0},
+			{10, 0, idle, 1280},
+			{10, 1, busy, 1280},
+			{60_000, 1, busy, 2048},
+		} {
+			r.m = r.copy() // the number must survive a snapshot
+			r.now += step.pause
+			r.apply(repeat("DEL x", step.commands))
+			if waiting -= step.fixed; version >= feature.Fixes810 {
+				waiting -= step.byTime
+			}
+			if got := r.m.Stats().Databases[0].Due; got != waiting {
+				t.Fatalf("version %d, %+v: %d keys wait, want %d", version, step, got, waiting)
+			}
+		}
+	}
+}
+
 // The keys that an entry removes depend neither on the proposer's reads nor on snapshots.
 func TestBacklogsAgree(t *testing.T) {
 	whole, other := New(), follower{Machine: New()}
