@@ -141,6 +141,9 @@ func (n *Node) Members() []api.MemberStatus { return n.status.members() }
 // Status returns the cluster status, polling the other members for their progress.
 func (n *Node) Status(ctx context.Context) api.Status { return n.status.report(ctx) }
 
+// CachedStatus is like Status, but contacts no member. It reports their progress as of the last background poll.
+func (n *Node) CachedStatus() api.Status { return n.status.cached() }
+
 // RecoveryPoint returns this node's recovery point without contacting peers. It is unknown on a voter.
 func (n *Node) RecoveryPoint() api.RecoveryPoint { return n.learner.RecoveryPoint() }
 

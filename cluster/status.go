@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -19,6 +20,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/snapshot"
+	"github.com/raftkv/raftkv/cluster/internal/write"
 	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
@@ -33,6 +35,7 @@ type statusReporter struct {
 	watchdog *poison.Watchdog
 	ports    api.Ports
 
+	acks       *write.AckTracker
 	hints      *leadership.HintCache
 	stats      *snapshot.Stats
 	auditor    *repair.Auditor
@@ -129,8 +132,8 @@ func (s *statusReporter) formerMembers(leader string) []api.MemberStatus {
 	return all
 }
 
-// report returns the cluster status, polling the other members for their progress.
-func (s *statusReporter) report(ctx context.Context) api.Status {
+// overview returns the cluster status without the members' progress.
+func (s *statusReporter) overview() api.Status {
 	id := s.state.Identity()
 	report := api.Status{NodeID: id.NodeID, ClusterID: id.Cluster, ClusterVersion: s.machine.Version(), Role: s.peers.Role(), Nodes: s.members(), Audit: s.auditor.Report()}
 	if id.State == datadir.Uninitialized {
@@ -151,6 +154,31 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 		report.AppliedIndex = s.state.Applied.Index.Load()
 		report.SnapshotIndex = r.SnapshotIndex()
 	}
+	return report
+}
+
+// cached returns the cluster status, with the members' progress as of their last poll. On the leader, the match indexes
+// are current, because they come from the followers' acknowledgements.
+func (s *statusReporter) cached() api.Status {
+	report := s.overview()
+	for i := range report.Nodes {
+		m := &report.Nodes[i]
+		if m.ID == s.state.ID {
+			m.Reachable, m.MatchIndex, m.Knows = true, report.LastLogIndex, s.state.MaxVersion
+			continue
+		}
+		p, polled := s.peers.Liveness.LastProgress(m.ID)
+		stored := s.acks.StoredBy(m.ID, report.Term)
+		m.Reachable = !m.Missed && (polled || stored > 0) // a new member acknowledges entries before its first poll
+		m.Alive = m.Alive || m.Reachable && !p.Diverged
+		m.MatchIndex, m.LastContactMS, m.Knows = cmp.Or(stored, p.Last), p.LastContact, p.Knows
+	}
+	return report
+}
+
+// report returns the cluster status, polling the other members for their progress.
+func (s *statusReporter) report(ctx context.Context) api.Status {
+	report := s.overview()
 	ctx, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
 	defer cancel()
 	answers := make([]peer.Progress, len(report.Nodes))

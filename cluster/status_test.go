@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 )
@@ -59,4 +61,33 @@ func testStatusOfDeadMembers(t *testing.T) {
 		})
 		eventually(t, id+" follows again", is(tt.role, true))
 	}
+}
+
+// CachedStatus has the followers' current indexes, and neither it nor AskResponsive waits for a member that hangs.
+func TestStatusWithoutWaiting(t *testing.T) { simulate(t, testStatusWithoutWaiting) }
+func testStatusWithoutWaiting(t *testing.T) {
+	leader, follower := leaderAndFollower(t)
+	id := follower.cfg.NodeID
+	cached := func() api.MemberStatus {
+		start, nodes := time.Now(), leader.CachedStatus().Nodes
+		if took := time.Since(start); took > api.ResponseTimeout/2 {
+			t.Errorf("CachedStatus took %v", took)
+		}
+		return nodes[slices.IndexFunc(nodes, func(m api.MemberStatus) bool { return m.ID == id })]
+	}
+	eventually(t, "a poll", func() bool { return cached().Reachable && cached().Knows > 0 })
+
+	resume := hang(t, follower, leader)
+	leader.write(t, "SET k v")
+	index := leader.machine.Applied().Index
+	eventually(t, "an index that no poll has reported", func() bool { return cached().MatchIndex >= index })
+	eventually(t, "a missed poll", func() bool { return !cached().Reachable })
+	answers := leader.Queries.AskResponsive(background(t), "unknown", nil)
+	for _, a := range answers {
+		if down := errors.Is(a.Err, api.ErrMemberDown); down != (a.Node == id) || len(answers) != 2 {
+			t.Errorf("%s, one of %d, answered %v while %s hangs", a.Node, len(answers), a.Err, id)
+		}
+	}
+	resume()
+	eventually(t, "the member's return", func() bool { return cached().Reachable })
 }

@@ -296,7 +296,7 @@ func (n *Node) wireRepair(spools *spool.Spools) {
 	n.status = &statusReporter{
 		state: n.state, machine: n.machine, trans: n.trans, watchdog: n.watchdog, ports: n.cfg.Ports,
 		auditor: n.auditor, book: n.book, divergence: n.divergence, former: n.former, hints: n.hints,
-		leadership: n.leadership, peers: n.peers, stats: n.stats, disk: n.disk,
+		leadership: n.leadership, peers: n.peers, stats: n.stats, disk: n.disk, acks: n.acks,
 	}
 }
 

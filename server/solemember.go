@@ -34,3 +34,5 @@ func (s *soleMember) AskAll(ctx context.Context, topic string, request []byte) [
 func (s *soleMember) AskLive(ctx context.Context, topic string, request []byte) []api.Answer {
 	return s.AskAll(ctx, topic, request)
 }
+
+func (s *soleMember) AskResponsive(context.Context, string, []byte) []api.Answer { return nil }

@@ -71,6 +71,11 @@ func AskLive[Q, A any](ctx context.Context, q Queries, t Topic[Q, A], request Q)
 	return askEach(t, request, func(body []byte) []Answer { return q.AskLive(ctx, t.Name, body) })
 }
 
+// AskResponsive is Queries.AskResponsive for t. It fails only if the request cannot be encoded.
+func AskResponsive[Q, A any](ctx context.Context, q Queries, t Topic[Q, A], request Q) ([]Reply[A], error) {
+	return askEach(t, request, func(body []byte) []Answer { return q.AskResponsive(ctx, t.Name, body) })
+}
+
 // Handle makes serve answer the queries of members.
 func Handle[Q, A any](q Queries, t Topic[Q, A], serve func(context.Context, Q) (A, error)) {
 	q.Handle(t.Name, func(ctx context.Context, body []byte) ([]byte, error) { return t.Serve(ctx, body, serve) })

@@ -291,6 +291,12 @@ func (l *Liveness) LastContact(id string) (contact, bool) {
 	return s, ok && time.Since(s.at) < livenessTTL
 }
 
+// LastProgress returns the progress in a member's last response and reports whether it is recent.
+func (l *Liveness) LastProgress(id string) (Progress, bool) {
+	c, recent := l.LastContact(id)
+	return c.progress, recent
+}
+
 // RoundTrip returns the duration of a member's fastest recent poll, or 0 if there was none.
 func (l *Liveness) RoundTrip(id string) time.Duration {
 	l.mu.Lock()

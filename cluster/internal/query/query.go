@@ -23,7 +23,7 @@ const (
 	statusUnknownTopic
 )
 
-// A Dispatcher sends queries to the members, and passes those that it receives to the handler of their topic.
+// A Dispatcher dispatches queries by topic.
 type Dispatcher struct {
 	Self    string // this node's ID
 	Trans   *transport.Transport
@@ -65,28 +65,44 @@ func isRefusal(err error) bool {
 
 // AskAll implements api.Queries.
 func (d *Dispatcher) AskAll(ctx context.Context, topic string, request []byte) []api.Answer {
-	return d.askEach(ctx, topic, request, false)
+	return d.askEach(ctx, topic, request, d.targets(func(*api.MemberStatus) bool { return false }))
 }
 
 // AskLive implements api.Queries.
 func (d *Dispatcher) AskLive(ctx context.Context, topic string, request []byte) []api.Answer {
-	return d.askEach(ctx, topic, request, true)
+	// A member that has just joined is not Alive yet, but has not missed a poll either.
+	return d.askEach(ctx, topic, request, d.targets(func(m *api.MemberStatus) bool { return !m.Alive && m.Missed }))
 }
 
-func (d *Dispatcher) askEach(ctx context.Context, topic string, request []byte, skipDown bool) []api.Answer {
+// AskResponsive implements api.Queries.
+func (d *Dispatcher) AskResponsive(ctx context.Context, topic string, request []byte) []api.Answer {
+	all := d.targets(func(m *api.MemberStatus) bool { return m.Missed })
+	return d.askEach(ctx, topic, request, slices.DeleteFunc(all, func(a api.Answer) bool { return a.Node == d.Self }))
+}
+
+// targets returns an empty answer for each member, with api.ErrMemberDown for the other members that are down.
+func (d *Dispatcher) targets(down func(m *api.MemberStatus) bool) []api.Answer {
 	members := d.Members()
 	if !slices.ContainsFunc(members, func(m api.MemberStatus) bool { return m.ID == d.Self }) {
-		return []api.Answer{d.Ask(ctx, d.Self, topic, request)} // a removed node has no peers
+		return []api.Answer{{Node: d.Self}} // a removed node has no peers
 	}
 	answers := make([]api.Answer, len(members))
-	var wg sync.WaitGroup
-	for i, m := range members {
-		// A member that has just joined is not Alive yet, but has not missed a poll either.
-		if skipDown && m.ID != d.Self && !m.Alive && m.Missed {
-			answers[i] = api.Answer{Node: m.ID, Err: api.ErrMemberDown}
-			continue
+	for i := range members {
+		m := &members[i]
+		if answers[i].Node = m.ID; m.ID != d.Self && down(m) {
+			answers[i].Err = api.ErrMemberDown
 		}
-		wg.Go(func() { answers[i] = d.Ask(ctx, m.ID, topic, request) })
+	}
+	return answers
+}
+
+// askEach fills in the answers that have no error yet.
+func (d *Dispatcher) askEach(ctx context.Context, topic string, request []byte, answers []api.Answer) []api.Answer {
+	var wg sync.WaitGroup
+	for i, a := range answers {
+		if a.Err == nil {
+			wg.Go(func() { answers[i] = d.Ask(ctx, a.Node, topic, request) })
+		}
 	}
 	wg.Wait()
 	return answers
