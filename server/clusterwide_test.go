@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,8 +20,9 @@ import (
 type mesh struct {
 	servers []*testServer
 	members []*meshMember
-	faults  sync.Map // node ID to the error of its queries; context.DeadlineExceeded makes it hang
-	unknown sync.Map // the topics that node3 does not know
+	faults  sync.Map     // node ID to the error of its queries; context.DeadlineExceeded makes it hang
+	unknown sync.Map     // the topics that node3 does not know
+	rounds  atomic.Int64 // calls of AskResponsive
 }
 
 type meshMember struct {
@@ -56,6 +59,11 @@ func (m *meshMember) AskLive(ctx context.Context, topic string, request []byte) 
 		answers = append(answers, m.Ask(ctx, other.id, topic, request))
 	}
 	return answers
+}
+
+func (m *meshMember) AskResponsive(ctx context.Context, topic string, request []byte) []api.Answer {
+	m.mesh.rounds.Add(1)
+	return slices.DeleteFunc(m.AskLive(ctx, topic, request), func(a api.Answer) bool { return a.Node == m.id })
 }
 
 // dialAll connects one client to each server, and sends it a command.

@@ -60,6 +60,7 @@ type fake struct {
 	stored     uint64                                  // guarded by mu
 	gone       string                                  // guarded by mu: ID of a dead member
 	voters     bool                                    // the members are reported as voters
+	polls      atomic.Int64                            // calls of Status
 	ahead      uint64                                  // empty entries that node2 is ahead by; 0 if it reports no index
 	admin      func(what string, args ...string) error // guarded by mu
 }
@@ -243,6 +244,11 @@ func (f *fake) Members() []api.MemberStatus {
 }
 
 func (f *fake) Status(context.Context) api.Status {
+	f.polls.Add(1)
+	return f.CachedStatus()
+}
+
+func (f *fake) CachedStatus() api.Status {
 	nodes := f.Members()
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -2,7 +2,6 @@ package commands
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -72,6 +72,9 @@ type infoSection struct {
 	write       func(r *infoReport)
 }
 
+// standardInfoSize is the usual size of the default sections, in bytes.
+const standardInfoSize = 6 << 10
+
 // cmdInfo ends lines with CRLF because ioredis and lettuce split on it. Fields that this server
 // does not measure are omitted.
 func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
@@ -82,7 +85,10 @@ func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
 	}
 	all := requested["all"] || requested["everything"]
 	standard := len(args) == 1 || all || requested["default"]
-	r := &infoReport{caller: s}
+	r := &infoReport{caller: s, nodes: clusterwide.Report{View: s.view(), Recent: len(args) == 1, Commands: all || requested["commandstats"]}}
+	if standard {
+		r.b.Grow(standardInfoSize)
+	}
 	sections := infoSections
 	if s.Port().Mode == session.Sentinel {
 		sections = sentinelSections
@@ -115,7 +121,9 @@ func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
 type infoReport struct {
 	caller
 	b              strings.Builder
+	nodes          clusterwide.Report
 	cachedStatus   *api.Status
+	cachedLocal    *api.Local
 	data           *dataStats
 	databases      []fsm.DBStats // set by loadDatabases
 	cachedActivity *clusterwide.Activity
@@ -128,18 +136,27 @@ type dataStats struct {
 	ok      bool // false while a slow log entry holds the lock; INFO then omits these fields
 }
 
-func (r *infoReport) field(name string, value any) { fmt.Fprintf(&r.b, "%s:%v\r\n", name, value) }
+func (r *infoReport) field(name string, value any) {
+	r.b.WriteString(name)
+	r.b.WriteByte(':')
+	fmt.Fprint(&r.b, value)
+	r.b.WriteString("\r\n")
+}
 
-// status queries the other nodes once per report. The timeout is short because many clients send
-// INFO on connect.
+// status loads the cluster status once per report.
 func (r *infoReport) status() *api.Status {
 	if r.cachedStatus == nil {
-		ctx, cancel := context.WithTimeout(r.Context(), roleTimeout)
-		defer cancel()
-		status := r.srv.inspector.Status(ctx)
-		r.cachedStatus = &status
+		r.cachedStatus = new(r.srv.inspector.CachedStatus())
 	}
 	return r.cachedStatus
+}
+
+// local loads this node's statistics once per report.
+func (r *infoReport) local() *api.Local {
+	if r.cachedLocal == nil {
+		r.cachedLocal = new(r.srv.inspector.Local())
+	}
+	return r.cachedLocal
 }
 
 // dataStats loads the Machine's statistics once per report.
@@ -157,7 +174,7 @@ func (r *infoReport) dataStats() *dataStats {
 // activity loads the statistics of the nodes that the client sees, once per report.
 func (r *infoReport) activity() *clusterwide.Activity {
 	if r.cachedActivity == nil {
-		a := r.view().Activity()
+		a := r.nodes.Activity()
 		r.cachedActivity = &a
 	}
 	return r.cachedActivity
@@ -170,11 +187,13 @@ func (r *infoReport) dataField(name string, value any) {
 	}
 }
 
+var executablePath = sync.OnceValues(os.Executable)
+
 func (r *infoReport) server() {
 	now := r.shared.Now()
 	up := int64(now.Sub(r.shared.Started) / time.Second)
 	_, port := route.HostPort(r.LocalAddr())
-	executable, _ := os.Executable()
+	executable, _ := executablePath()
 	r.field("redis_version", r.redisVersion())
 	r.field("redis_git_sha1", cmp.Or(r.srv.Commit, "00000000"))
 	r.field("redis_mode", r.Port().Mode)
@@ -197,7 +216,7 @@ func (r *infoReport) server() {
 }
 
 func (r *infoReport) clients() {
-	n := r.view().Connections()
+	n := r.nodes.Connections()
 	r.field("connected_clients", n.Connected)
 	r.field("cluster_connections", 0) // nodes do not talk over client ports
 	r.field("maxclients", n.Limit)
@@ -270,7 +289,7 @@ func (r *infoReport) stats() {
 	r.field("instantaneous_input_kbps", fmt.Sprintf("%.2f", a.InRate/1024))
 	r.field("instantaneous_output_kbps", fmt.Sprintf("%.2f", a.OutRate/1024))
 	r.field("rejected_connections", n.Rejected)
-	syncs := r.srv.inspector.Local().Syncs
+	syncs := r.local().Syncs
 	r.field("sync_full", syncs.Full)
 	r.field("sync_partial_ok", syncs.Partial)
 	r.field("sync_partial_err", 0) // followers never request a partial sync
@@ -308,7 +327,7 @@ func (r *infoReport) stats() {
 func (r *infoReport) replication() {
 	applied := r.shared.Machine.Applied().Index
 	leader, self, known := r.shared.Replicator.Leader()
-	local := r.srv.inspector.Local()
+	local := r.local()
 	switch {
 	case self:
 		r.field("role", "master")

@@ -8,6 +8,7 @@ import (
 	"os"
 	"runtime/metrics"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -214,9 +215,12 @@ func measureMemory() (m memoryUsage) {
 	if resident, mapped, ok := readRSS("/proc/self/statm"); ok {
 		m.rss, m.mapped = resident, mapped
 	}
-	m.systemTotal = readMemTotal("/proc/meminfo")
+	m.systemTotal = systemMemory()
 	return m
 }
+
+// systemMemory returns the total system memory. As in Redis, it is read once.
+var systemMemory = sync.OnceValue(func() uint64 { return readMemTotal("/proc/meminfo") })
 
 // ResidentMemory returns the resident set size of the process, in bytes.
 func ResidentMemory() int64 { return int64(measureMemory().rss) }

@@ -1,9 +1,7 @@
 package commands
 
 import (
-	"context"
 	"strconv"
-	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
@@ -55,16 +53,10 @@ func cmdRole(s caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// roleTimeout bounds the wait for follower offsets. It is short because Sentinel clients send ROLE
-// on every connect.
-const roleTimeout = 100 * time.Millisecond
-
 // followers returns the live followers that this client can reach.
 func (s caller) followers() (others []api.MemberStatus) {
-	ctx, cancel := context.WithTimeout(s.Context(), roleTimeout)
-	defer cancel()
-	for _, m := range s.srv.inspector.Status(ctx).Nodes {
-		if _, port := s.Endpoint(m.Member); m.Role != api.Leader && m.Alive && !m.Distant && port != 0 {
+	for _, m := range s.srv.inspector.CachedStatus().Nodes {
+		if _, port := s.Endpoint(m.Member); m.Role != api.Leader && !isDown(&m) && !m.Distant && port != 0 {
 			others = append(others, m)
 		}
 	}

@@ -100,7 +100,7 @@ func (s *saver) end(err error) error {
 
 // saves returns the statistics behind the rdb fields of INFO persistence.
 func (r *infoReport) saves() (_ api.Snapshots, failed bool) {
-	saves := r.srv.inspector.Local().Snapshots
+	saves := r.local().Snapshots
 	if r.srv.Files == nil {
 		return saves, r.srv.saver.failed.Load() || saves.Unloadable
 	}

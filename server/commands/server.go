@@ -136,6 +136,9 @@ type Inspector interface {
 	// Status returns this node's view of the cluster. It queries the other nodes for their indexes
 	// until ctx is done.
 	Status(ctx context.Context) api.Status
+	// CachedStatus is like Status, but never waits: it reports what the other nodes last answered.
+	// Commands that clients send on connect must use it.
+	CachedStatus() api.Status
 	// Local returns this node's own status without contacting peers.
 	Local() api.Local
 	// SlowEntry returns the log entry that is stalling this node, if any. It never blocks.

@@ -23,7 +23,7 @@ const (
 	statusUnknownTopic
 )
 
-// A Dispatcher dispatches queries by topic.
+// A Dispatcher sends queries to the members, and passes those that it receives to the handler of their topic.
 type Dispatcher struct {
 	Self    string // this node's ID
 	Trans   *transport.Transport

@@ -21,10 +21,13 @@ type Service struct {
 	stuck func() bool
 
 	config   configState
+	recent   Recent[figures]
 	patterns atomic.Pointer[patternCount] // the last result of View.Patterns that needed the names
 
 	mu          sync.Mutex
-	activity    map[string]Activity      // guarded by mu; each other member's last answer
+	activity    map[string]lastActivity  // guarded by mu; by the other members' IDs
+	rounds      uint64                   // guarded by mu; how often the members have been asked for their activity
+	resetRound  uint64                   // guarded by mu; rounds at the last CONFIG RESETSTAT
 	relays      map[string]*monitorRelay // guarded by mu; by the node that has monitors
 	interrupted map[string]bool          // guarded by mu; the nodes whose relays have ended
 	renewing    bool                     // guarded by mu; renewMonitoring is running
@@ -33,7 +36,7 @@ type Service struct {
 // New returns a Service that answers queries from now on. stuck reports whether a slow log entry
 // holds the state machine's lock.
 func New(sh *session.Shared, stuck func() bool, prepare PrepareFunc) *Service {
-	s := &Service{sh: sh, stuck: stuck, activity: make(map[string]Activity), relays: make(map[string]*monitorRelay)}
+	s := &Service{sh: sh, stuck: stuck, activity: make(map[string]lastActivity), relays: make(map[string]*monitorRelay)}
 	s.config.prepare, s.interrupted = prepare, make(map[string]bool)
 	for _, t := range []interface{ register(*Service) }{
 		checkConfigTopic, applyConfigTopic,

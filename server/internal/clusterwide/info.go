@@ -2,8 +2,11 @@ package clusterwide
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
@@ -11,8 +14,40 @@ import (
 	"github.com/raftkv/raftkv/server/observe/stats"
 )
 
-// infoTimeout replaces queryTimeout for INFO, which many clients send whenever they connect.
-const infoTimeout = 250 * time.Millisecond
+// Many clients send INFO whenever they connect, so it spares them the wait for other members.
+const (
+	// infoTimeout replaces queryTimeout.
+	infoTimeout = 250 * time.Millisecond
+	// infoRefreshAge and infoMaxAge apply to Report.Recent. The gap between them exceeds infoTimeout, so that a
+	// member that hangs delays no client while INFO is frequent.
+	infoRefreshAge, infoMaxAge = 100 * time.Millisecond, 750 * time.Millisecond
+)
+
+// A Report provides the statistics of the nodes in a View, for one INFO command.
+type Report struct {
+	View
+	// Recent allows the figures of other members to be up to infoMaxAge old. It excludes Commands.
+	Recent bool
+	// Commands requests Activity.Commands.
+	Commands bool
+}
+
+// figures holds the answers of the other members.
+type figures struct {
+	connections gathered[Connections]
+	activity    gathered[Activity]
+}
+
+// recentFigures returns the answers for Report.Recent.
+func (s *Service) recentFigures() figures {
+	return s.recent.Get(infoRefreshAge, infoMaxAge, func(figures) (f figures) {
+		var wg sync.WaitGroup
+		wg.Go(func() { f.connections = askForInfo(s.sh.Aborted, s, connectionsTopic, true) })
+		f.activity = s.askActivity(s.sh.Aborted, false)
+		wg.Wait()
+		return f
+	})
+}
 
 // Connections holds the figures of INFO clients.
 type Connections struct {
@@ -35,8 +70,15 @@ var connectionsTopic = topic[bool, Connections]{"info.clients", func(s *Service,
 }}
 
 // Connections returns the totals of the members that answer in time.
-func (v View) Connections() (sum Connections) {
-	for _, n := range gatherForInfo(v, connectionsTopic).answers {
+func (r Report) Connections() Connections {
+	var others gathered[Connections]
+	if r.all && r.Recent {
+		others = r.recentFigures().connections
+	} else if r.all {
+		others = askForInfo(r.ctx, r.Service, connectionsTopic, true)
+	}
+	sum := connectionsTopic.answer(r.Service, true)
+	for _, n := range others.answers {
 		sum.Connected += n.Connected
 		sum.Limit += n.Limit
 		sum.Blocked += n.Blocked
@@ -71,7 +113,8 @@ type Activity struct {
 // Usage holds the counters of one command.
 type Usage struct{ Calls, Nanos, Rejected, Failed int64 }
 
-var activityTopic = topic[bool, Activity]{"info.stats", func(s *Service, _ bool) Activity {
+// activityTopic asks whether Activity.Commands is needed. Older binaries always send it.
+var activityTopic = topic[bool, Activity]{"info.stats", func(s *Service, commands bool) Activity {
 	sh := s.sh
 	names := func(k pubsub.Kind) Distinct {
 		return distinct(sh.PubSub.Size(k), func() []uint64 { return sh.PubSub.Hashes(k) })
@@ -88,33 +131,68 @@ var activityTopic = topic[bool, Activity]{"info.stats", func(s *Service, _ bool)
 	for i, code := range codes {
 		a.Errors[code] = counts[i]
 	}
-	for _, u := range sh.Stats.Usage() {
-		a.Commands[u.Name] = Usage{u.Calls, u.Nanos, u.Rejected, u.Failed}
+	if commands {
+		for _, u := range sh.Stats.Usage() {
+			a.Commands[u.Name] = Usage{u.Calls, u.Nanos, u.Rejected, u.Failed}
+		}
 	}
 	return a
 }}
 
 // Activity returns the totals of all members. An absent member contributes the counters of its last
 // answer, because monitoring tools would mistake a decrease for a restart.
-func (v View) Activity() Activity {
-	g := gatherForInfo(v, activityTopic)
-	sum := g.answers[0]
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	for i := 1; i < len(g.answers); i++ {
-		a, node := g.answers[i], g.nodes[i]
-		if a.Stuck {
-			a.Counts.Keyspace = v.activity[node].Counts.Keyspace
-		}
-		v.activity[node] = a
-		sum.addCounters(&a)
-		sum.addCurrent(&a)
+func (r Report) Activity() Activity {
+	var others gathered[Activity]
+	if r.all && r.Recent {
+		others = r.recentFigures().activity
+	} else if r.all {
+		others = r.askActivity(r.ctx, r.Commands)
 	}
-	for _, node := range g.absent {
-		last := v.activity[node]
-		sum.addCounters(&last)
+	sum := activityTopic.answer(r.Service, r.Commands)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, node := range slices.Concat(others.nodes, others.absent) {
+		last := r.activity[node] // a later command may have received a newer answer
+		if last.Commands = nil; r.Commands {
+			last.Commands = last.commands
+		}
+		if sum.addCounters(&last.Activity); slices.Contains(others.nodes, node) {
+			sum.addCurrent(&last.Activity)
+		}
 	}
 	return sum
+}
+
+// askActivity asks the other members, and records their answers in s.activity.
+func (s *Service) askActivity(ctx context.Context, commands bool) gathered[Activity] {
+	s.mu.Lock()
+	s.rounds++
+	round := s.rounds
+	s.mu.Unlock()
+	g := askForInfo(ctx, s, activityTopic, commands)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, a := range g.answers {
+		last := s.activity[g.nodes[i]]
+		if a.Stuck {
+			a.Counts.Keyspace = last.Counts.Keyspace
+		}
+		if round > max(last.round, s.resetRound) { // a round that waited for a slow member must not undo a later one
+			last.Activity, last.round = a, round
+		}
+		if commands && round > max(last.commandsRound, s.resetRound) {
+			last.commands, last.commandsRound = a.Commands, round
+		}
+		s.activity[g.nodes[i]] = last
+	}
+	return g
+}
+
+// lastActivity is a member's newest answer, and its newest answer with Commands.
+type lastActivity struct {
+	Activity
+	commands             map[string]Usage
+	round, commandsRound uint64 // see Service.rounds
 }
 
 func (a *Activity) addCounters(other *Activity) {
@@ -161,6 +239,8 @@ func (s *Service) resetActivity() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.activity)
+	s.resetRound = s.rounds
+	s.recent.Forget()
 }
 
 func keyspaceCounts(m fsm.Stats) stats.Keyspace {
@@ -175,9 +255,13 @@ func (s *Service) keyspace() (stats.Keyspace, bool) {
 	return stats.ReadUnlessStuck(s.stuck, func() stats.Keyspace { return keyspaceCounts(s.sh.Machine.Totals()) })
 }
 
-func gatherForInfo[A any](v View, t topic[bool, A]) gathered[A] {
-	var cancel context.CancelFunc
-	v.ctx, cancel = context.WithTimeout(v.ctx, infoTimeout)
+// askForInfo puts q to the other members, except those that have missed their last poll.
+func askForInfo[A any](ctx context.Context, s *Service, t topic[bool, A], q bool) (g gathered[A]) {
+	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
 	defer cancel()
-	return t.gather(v, true)
+	replies, _ := api.AskResponsive(ctx, s.sh.Queries, t.rpc(), request[bool]{s.sh.NodeID, q}) // a bool is always encodable
+	for _, r := range replies {
+		g.add(r)
+	}
+	return g
 }

@@ -53,7 +53,7 @@ type response[A any] struct {
 
 // gathered holds the outcome of a question to all nodes.
 type gathered[A any] struct {
-	answers     []A      // this node's answer comes first
+	answers     []A      // this node's answer, if any, comes first
 	nodes       []string // the source of each answer
 	absent      []string // the members without an answer
 	unconfirmed error    // an *UnconfirmedError if an absent member may have clients
