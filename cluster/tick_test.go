@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
@@ -48,4 +49,32 @@ func testExpiredWithoutALeader(t *testing.T) {
 		}
 	}
 	cancel()
+}
+
+// Redis removes about 100 expired keys per millisecond. So does a cluster with slow disks and a steady writer.
+func TestExpiryKeepsPace(t *testing.T) { simulate(t, testExpiryKeepsPace) }
+func testExpiryKeepsPace(t *testing.T) {
+	const keys, ttl = 30_000, 5 * time.Second
+	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
+	for _, tn := range nodes {
+		tn.diskLatency = 10 * time.Millisecond
+	}
+	startTrio(t, nodes)
+	leader := leaderOf(t, nodes)
+	script := fmt.Sprintf("for i = 1, %d do redis.call('SET', i, 'v', 'PX', %d) end", keys, ttl.Milliseconds())
+	if _, err := leader.do(0, [][]byte{[]byte("EVAL"), []byte(script), []byte("0")}); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the first removal", func() bool {
+		leader.write(t, "SET k v")
+		return leader.machine.Totals().Expired > 0
+	})
+	start := time.Now()
+	for leader.machine.Totals().Expired < keys {
+		leader.write(t, "SET k v")
+	}
+	took := time.Since(start)
+	if limit := keys / 100 * time.Millisecond; took > limit {
+		t.Errorf("removing %d keys took %v, want at most %v", keys, took, limit)
+	}
 }
