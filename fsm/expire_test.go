@@ -2,11 +2,14 @@ package fsm
 
 import (
 	"fmt"
+	"runtime"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/tests/support/cputime"
 )
 
 // rigAt returns a rig at the given cluster version.
@@ -136,4 +139,29 @@ func TestBacklogsAgree(t *testing.T) {
 			return
 		}
 	}
+}
+
+// BenchmarkRemoveBacklog reports the CPU time for each of a million keys that expire together.
+func BenchmarkRemoveBacklog(b *testing.B) {
+	const keys, each = 1_000_000, 1000
+	var took time.Duration
+	for range b.N {
+		r := rigAt(b, feature.Newest)
+		for i := 0; i < keys; i += each {
+			var p entry.Proposal
+			for j := range each {
+				p.Commands = append(p.Commands, writes(fmt.Sprintf("SET key:%d v PX 1000", i+j))...)
+			}
+			r.apply(p)
+		}
+		r.now += 1000
+		runtime.GC()
+		took += cputime.Of(func() {
+			for _, ok := r.m.NextDue(); ok; _, ok = r.m.NextDue() {
+				r.now += 10
+				r.apply()
+			}
+		})
+	}
+	b.ReportMetric(float64(took)/float64(b.N*keys), "cpu-ns/key")
 }

@@ -304,3 +304,23 @@ func (v *View) place(key []byte) place {
 	}
 	return place{pos: v.space.position(key)}
 }
+
+// warmExpired prefetches the records of the keys that active expiry is about to remove.
+func (d *database) warmExpired(now int64) {
+	var probes [PrefetchSize]dict.Probe
+	n := 0
+	add := func(index *deadlineIndex, until int64) {
+		index.Ascend(0, func(at uint64, r dict.Record) bool {
+			if n == len(probes) || int64(at) > until {
+				return false
+			}
+			probes[n] = dict.Probe{Table: d.keys, Pos: d.space.position(r.Key), Key: r.Key, Intent: dict.ToDelete}
+			n++
+			return true
+		})
+	}
+	add(&d.logDeadlines, now)
+	add(&d.wallDeadlines, now+d.space.wallOffset)
+	var lines dict.Lines
+	dict.Prefetch(&lines, probes[:n])
+}

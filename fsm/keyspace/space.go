@@ -304,6 +304,9 @@ func (s *Space) RemoveDue(now int64, limit int) (keys int) {
 		if key == nil {
 			break
 		}
+		if (limit-left)%PrefetchSize == 2 { // most calls remove too few keys to gain from it
+			s.db(db).warmExpired(now)
+		}
 		coldLeft -= s.coldExpiryBytes(db, key)
 		if s.removeExpired(db, key, now) {
 			keys++
