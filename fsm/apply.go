@@ -114,6 +114,7 @@ type applier struct {
 	// The remaining fields describe the current proposal.
 	atomic     bool // it is an EXEC
 	ownedBytes int  // see keyspace.View.OwnedBytes
+	arrival    keyspace.Arrival
 	breakers   struct{ logged, local luahost.Breaker }
 	step       *ingest.Step // the import step that is running, or nil
 }
@@ -253,6 +254,7 @@ func (a *applier) runProposal(i int, p *entry.Proposal, w *resp.Writer) {
 	case !a.m.keys.HasDB(p.DB):
 		w.Error(resp.ErrDBRange)
 	case p.Atomic:
+		a.arrival.Unit = a.batch.ID + a.logged + 1
 		a.runTransaction(i, p, w)
 	case p.Waits && len(p.Commands) == 1 && a.batch.Version >= feature.Blocking:
 		if w != nil || !p.Commands[0].Read {

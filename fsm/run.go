@@ -27,6 +27,7 @@ func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint in
 		a.local++
 	} else {
 		a.logged++
+		a.noteArrival(cmd)
 	}
 	if !a.m.keys.HasDB(db) {
 		w.Error(resp.ErrDBRange)
@@ -94,13 +95,23 @@ func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint in
 	return t.Empty, err
 }
 
+// noteArrival describes a logged command in a.arrival.
+func (a *applier) noteArrival(cmd *entry.Command) {
+	if a.arrival.Time = 0; cmd.Caller != nil && a.batch.Version >= feature.Series810 {
+		a.arrival.Time = cmd.Caller.Arrived
+	}
+	if !a.atomic {
+		a.arrival.Unit = a.batch.ID + a.logged
+	}
+}
+
 // Txn returns the entry's Txn for db.
 func (a *applier) Txn(db int) *keyspace.Txn {
 	if a.txn == nil || a.txn.DB() != db {
 		a.txn = a.m.keys.Txn(db, a.now, 0)
 		a.txn.ClusterVersion, a.txn.Access = a.version(), a.m.access
 		a.txn.Imported = a.step != nil
-		a.txn.Memory, a.txn.Budget = &a.m.memory, &a.budget
+		a.txn.Memory, a.txn.Budget, a.txn.Arrival = &a.m.memory, &a.budget, &a.arrival
 		if a.txn.Imported && a.step.Replica() {
 			a.txn.ExpireNothing()
 		}

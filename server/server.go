@@ -146,7 +146,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s.shared = &session.Shared{
 		NodeID: o.NodeID, Queries: o.Queries, Machine: m, Settings: o.Settings, Stats: stats.New(now), Latency: o.Latency,
 		Slowlog: slowlog.New(&o.Settings.SlowlogThreshold, &o.Settings.SlowlogLen),
-		Log:     o.Logger, Now: o.Now, Started: now, Mode: o.Mode, Debug: o.DebugCommand, OnWrite: o.OnWrite,
+		Log:     o.Logger, Now: o.Now, Wall: o.Wall, Started: now, Mode: o.Mode, Debug: o.DebugCommand, OnWrite: o.OnWrite,
 	}
 	s.shared.Events, s.shared.Groups, s.shared.Group = o.Events, o.Groups, o.Group
 	s.shared.Tunnels, s.shared.RoutesHTTP = o.Tunnels, o.RoutesHTTP

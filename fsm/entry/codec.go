@@ -34,8 +34,8 @@ import (
 //	  command count, then for each command:
 //	    database     if flagged as several
 //	    arguments    count, then length and bytes of each
-//	    caller       if flagged: flags (full, permissions; user (v6); origin (v13)), then the
-//	                 permissions, the user, and the origin's user and address, each if flagged
+//	    caller       if flagged: flags (full, permissions; user (v6); origin (v13); arrival (v15)), then the
+//	                 permissions, the user, the origin's user and address, and the signed arrival time, each if flagged
 //
 // Each new optional field gets its own flag bit. A binary that does not know the bit fails with
 // ErrVersion instead of misreading the rest. There is no checksum, because the log store has one
@@ -62,6 +62,7 @@ const (
 	flagPermissions
 	flagUser
 	flagOrigin
+	flagArrived
 
 	baseCallerFlags = flagFull | flagPermissions
 )
@@ -201,6 +202,9 @@ func (p *Proposal) Size() int {
 		}
 		if c := p.Commands[i].Caller; c != nil {
 			n += 3*number + len(c.Permissions) + len(c.User)
+			if c.Arrived != 0 {
+				n += binary.MaxVarintLen64
+			}
 			if o := c.Origin; o != nil {
 				n += 2*number + len(o.User) + len(o.Address)
 			}
@@ -282,7 +286,8 @@ func (c *Caller) flags(version uint16) uint64 {
 		return 0
 	}
 	return flagIf(c.Full, flagFull) | flagIf(len(c.Permissions) > 0, flagPermissions) |
-		flagIf(len(c.User) > 0 && version >= feature.Dedup, flagUser) | flagIf(c.Origin != nil && version >= feature.Origins, flagOrigin)
+		flagIf(len(c.User) > 0 && version >= feature.Dedup, flagUser) | flagIf(c.Origin != nil && version >= feature.Origins, flagOrigin) |
+		flagIf(c.Arrived != 0 && version >= feature.Series810, flagArrived)
 }
 
 func (p *Proposal) appendCommands(dst []byte, flags uint64, version uint16) []byte {
@@ -316,6 +321,9 @@ func appendCaller(dst []byte, c *Caller, version uint16) []byte {
 	}
 	if flags&flagOrigin != 0 {
 		dst = appendBytes(appendBytes(dst, []byte(c.Origin.User)), []byte(c.Origin.Address))
+	}
+	if flags&flagArrived != 0 {
+		dst = binary.AppendVarint(dst, c.Arrived)
 	}
 	return dst
 }
@@ -385,7 +393,8 @@ func (d *decoder) batch(ps []Proposal) Batch {
 		flagIf(version >= feature.ReservedMemory, flagThaw|flagOverdrawn|flagDefinitions)
 	d.proposalFlags = baseProposalFlags | flagIf(version >= feature.Blocking, flagWaits|flagParked|flagCallers) |
 		flagIf(version >= feature.Forwarding, flagTicket) | flagIf(version >= feature.Chains, flagChain)
-	d.callerFlags = baseCallerFlags | flagIf(version >= feature.Dedup, flagUser) | flagIf(version >= feature.Origins, flagOrigin)
+	d.callerFlags = baseCallerFlags | flagIf(version >= feature.Dedup, flagUser) | flagIf(version >= feature.Origins, flagOrigin) |
+		flagIf(version >= feature.Series810, flagArrived)
 	flags := d.flags(known)
 	b := Batch{Version: uint16(version), ID: d.Uint64(), Now: d.Varint(), Subscribers: flags&flagSubscribers != 0, Proposals: ps}
 	if flags&flagWallOffset != 0 {
@@ -495,6 +504,9 @@ func (d *decoder) caller() *Caller {
 	}
 	if flags&flagOrigin != 0 {
 		c.Origin = &Origin{User: string(d.Bytes()), Address: string(d.Bytes())}
+	}
+	if flags&flagArrived != 0 {
+		c.Arrived = d.Varint()
 	}
 	return c
 }

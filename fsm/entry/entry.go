@@ -123,7 +123,8 @@ type Command struct {
 	// Took is the command's run time on the proposing node in microseconds, or 0 if it was too
 	// short to measure. The Machine sets it. It is not encoded.
 	Took uint32
-	// Caller is set for scripts, for commands that use a user's sessions, and for commands that have an Origin.
+	// Caller is set for scripts, for commands that use a user's sessions, and for commands that have an Origin or
+	// an arrival time.
 	Caller *Caller
 }
 
@@ -137,6 +138,9 @@ type Caller struct {
 	// Origin is set for commands that the audit log may report. It never affects the state or the reply, and is not
 	// encoded below feature.Origins.
 	Origin *Origin
+	// Arrived is when the command reached its node, in Unix milliseconds on that node's wall clock, or 0. It is set for
+	// commands that may use it, and must be 0 below feature.Series810.
+	Arrived int64
 	// Full is set if the keyspace exceeds maxmemory on the leader and nothing can be evicted. In
 	// that case the script must not run commands that need memory.
 	Full bool

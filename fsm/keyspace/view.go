@@ -41,6 +41,8 @@ type View struct {
 	Memory *workmem.Meter
 	// Budget is the budget of the log entry, or nil outside an entry.
 	Budget interface{ ShortOfMemory() bool }
+	// Arrival describes the client's command or transaction. It is nil outside a log entry.
+	Arrival *Arrival
 	// Empty is set by a blocking command that found nothing and replied with a null.
 	Empty bool
 	// Cache, if set, holds results of earlier reads.
@@ -64,6 +66,14 @@ type View struct {
 
 	expectedKey   []byte // the prefetched key; see Prefetch
 	expectedProbe *dict.Probe
+}
+
+// Arrival tells when a command, a transaction or a script was sent. It is the same on all replicas.
+type Arrival struct {
+	// Time is entry.Caller.Arrived. It comes from the clock of any node, and is 0 if it is unknown.
+	Time int64
+	// Unit is a number that the commands of one transaction or script share, and others almost never do.
+	Unit uint64
 }
 
 // Cache memoizes numbers computed from values, keyed by version. No two values in a keyspace share

@@ -88,6 +88,7 @@ type Shared struct {
 	Latency  *latency.Monitor
 	Log      *slog.Logger
 	Now      func() time.Time
+	Wall     func() time.Time // the clock that clients see
 	Started  time.Time
 	Loader   Loader // nil if the state is restored before clients are served
 
@@ -194,7 +195,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.blockConfig = block.Config{Users: sh.Users, Stopping: sh.Stopping, Now: sh.Now}
 	sh.batchConfig = pipeline.Config{
 		Machine: sh.Machine, Users: sh.Users, Auth: &sh.Auth, Evictor: sh.Evictor, Admission: &sh.Admission, KeyWatcher: &sh.keyWatcher,
-		Recorder: &sh.recorder, Monitors: &sh.monitors, Logger: sh.Log, Now: sh.Now,
+		Recorder: &sh.recorder, Monitors: &sh.monitors, Logger: sh.Log, Now: sh.Now, Wall: sh.Wall,
 		ScriptReads: make(chan struct{}, runtime.NumCPU()), HotKeys: &sh.HotKeys, KeyCosts: &sh.KeyCosts,
 		Events: sh.Events, AuditLog: sh.AuditLog, Buffers: &sh.buffers,
 		Router: sh.Router, Changes: sh.changes, LargeCommands: sh.LargeCommands(),

@@ -50,7 +50,11 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	} else {
 		b.reads++
 	}
-	b.push(item{args: args, decl: decl, db: db, silent: silent, logs: logs}, 1, reserved)
+	var arrived int64
+	if write && usesArrival(decl) {
+		arrived = b.arrivalTime()
+	}
+	b.push(item{args: args, decl: decl, db: db, silent: silent, logs: logs, arrived: arrived}, 1, reserved)
 	return nil
 }
 
@@ -87,7 +91,14 @@ func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
 	b.scriptReads, b.order.sendsScript = b.scriptReads || scriptReads, b.order.sendsScript || t.scripts
 	b.writes = b.writes || t.Writes
 	t.silent = silent
-	b.push(item{txn: t, db: t.db, silent: silent}, t.dataCount, reserved)
+	var arrived int64
+	for _, q := range t.dataCommands {
+		if usesArrival(q.Decl) {
+			arrived = b.arrivalTime()
+			break
+		}
+	}
+	b.push(item{txn: t, db: t.db, silent: silent, arrived: arrived}, t.dataCount, reserved)
 	return nil
 }
 

@@ -118,6 +118,7 @@ type Config struct {
 	Changes    *router.Feeds // the invalidations of other groups
 	Logger     *slog.Logger
 	Now        func() time.Time
+	Wall       func() time.Time // the clock that clients see
 	// LargeCommands is the budget that split commands are charged to.
 	LargeCommands *request.LargeCommandMemory
 	// ScriptReads is a semaphore for reads that run a script. Any script may take seconds and pin
@@ -134,6 +135,8 @@ type Config struct {
 type Session interface {
 	// Context is canceled when the session is killed.
 	Context() context.Context
+	// PipelineIndex returns the position in its pipeline of the command that is being dispatched.
+	PipelineIndex() int
 	// Quit closes the connection after the pending replies.
 	Quit()
 	// FlushOutput writes the pending replies and messages before a long wait.

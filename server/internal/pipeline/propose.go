@@ -107,6 +107,9 @@ func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from i
 			if it.decl.Kind == spec.Write && b.needsOrigin(it.decl) {
 				caller = b.withOrigin(caller, b.Identity.Account(), 0)
 			}
+			if it.arrived != 0 {
+				caller = withArrival(caller, it.arrived)
+			}
 			p := &ps[len(ps)-1]
 			commands = append(commands, api.Command{Args: it.args, Read: it.decl.Kind != spec.Write && !it.logs, Caller: caller})
 			p.Commands = commands[len(commands)-1-len(p.Commands) : len(commands) : len(commands)]

@@ -110,6 +110,9 @@ func (b *Batch) sendRouted() {
 func (b *Batch) makeCall(it *item) bool {
 	r := remote.Request{Caller: b.caller(), Slot: it.command().Slot, Writes: it.modifies()}
 	r.Caller.DB, r.Caller.Proto, r.Caller.NoTouch = it.db, it.proto, b.noTouch
+	if it.arrived != 0 {
+		r.Caller.Age = max(b.cfg.Wall().UnixMilli()-it.arrived, 0)
+	}
 	r.Caller.NoWait = b.chain.state == chainRouted // also for the items before the chain, so that they share its commit
 	// A node that lags behind the one that sends the invalidations could return an invalidated value. As in one group,
 	// the reads of a batch that writes are linearizable too.

@@ -203,7 +203,7 @@ func (b *Batch) transactionProposal(it *item) api.Proposal {
 	p := api.Proposal{Proto: it.proto}
 	p.DB, p.Atomic, p.Watches = t.db, true, t.watches
 	p.Commands = make([]api.Command, 0, t.dataCount)
-	needsCallers := t.scripts
+	needsCallers := t.scripts || it.arrived != 0
 	for _, q := range t.dataCommands {
 		cmd := api.Command{Args: q.Args, Read: q.Decl.Kind != spec.Write, Proto: uint8(q.proto)}
 		// A script that exceeds a limit aborts the writes, so every replica must run it.
@@ -223,6 +223,9 @@ func (b *Batch) transactionProposal(it *item) api.Proposal {
 			p.Commands[k].Caller = b.newCaller(q.Decl, q.Args, account, q.credentials)
 			if b.needsOrigin(q.Decl) {
 				p.Commands[k].Caller = b.withOrigin(p.Commands[k].Caller, account, k)
+			}
+			if it.arrived != 0 && usesArrival(q.Decl) {
+				p.Commands[k].Caller = withArrival(p.Commands[k].Caller, it.arrived)
 			}
 			k++
 		}

@@ -129,6 +129,7 @@ func (p *Peer) setCaller(args [][]byte) error {
 		p.loggedIn = id.Assume(c.Login) || p.Session.SyncUsers() && id.Assume(c.Login) // the user may be new
 	}
 	p.caller, p.Batch.ReportsReads = c, c.ReportsReads
+	p.Batch.Routed, p.Batch.RoutedAge = true, c.Age
 	p.Info.SetName(c.Name)
 	p.Info.DB.Store(int32(c.DB))
 	p.Info.NoTouch.Store(c.NoTouch)

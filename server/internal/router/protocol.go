@@ -67,6 +67,8 @@ type Caller struct {
 	NoWait    bool `json:",omitempty"` // a blocking command that must wait gets ErrMustBlock instead
 	// ReportsReads asks for the keys that a script reads without declaring them. An older node ignores it.
 	ReportsReads bool `json:",omitempty"`
+	// Age is how many milliseconds ago a command that uses its arrival time has arrived. An older node ignores it.
+	Age int64 `json:",omitempty"`
 }
 
 func (c *Caller) encode(w *resp.Writer) {
