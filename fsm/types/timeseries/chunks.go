@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/types/timeseries/gorilla"
@@ -102,17 +103,23 @@ func (s *Series) append(v *keyspace.View, x sample) {
 		s.sealHead()
 		s.head.Append(x, 0)
 	}
-	s.count++
+	s.count, s.clock.newest = s.count+1, false
 }
 
+// trim drops the chunks that are older than the retention. The rules keep the aggregates of those in a bucket that a late
+// sample can still reach.
 func (s *Series) trim(v *keyspace.View) {
-	oldest := s.retained(allTime).from
+	oldest, rules := s.retained(allTime).from, s.rules()
+	horizon := oldest
+	for i := 0; i < len(rules) && v.ClusterVersion >= feature.Series810; i++ {
+		horizon = min(horizon, rules[i].horizon(oldest))
+	}
 	for s.sealed != nil {
 		switch r, _ := s.locate(0); {
 		case r == nil:
 		case r.Summary.firstEnd >= oldest:
 			return
-		case r.Summary.to < oldest:
+		case r.Summary.to < horizon:
 			s.dropRun(v, r)
 			continue
 		}
@@ -120,7 +127,13 @@ func (s *Series) trim(v *keyspace.View) {
 		if c.Last >= oldest {
 			return
 		}
-		v.Spend(chunkSteps)
+		if v.Spend(chunkSteps); c.Last >= horizon {
+			v.Spend(c.Count * (1 + len(rules)) / 2)
+			samples := decode(c, make([]sample, c.Count))
+			for i := range rules {
+				rules[i].keepTrimmed(samples)
+			}
+		}
 		s.removeSealed(c)
 	}
 }

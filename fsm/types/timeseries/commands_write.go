@@ -20,9 +20,9 @@ var declAdd = command.Command{
 	Command: spec.Command{
 		Name:   "TS.ADD",
 		Syntax: "key timestamp value" + retentionSyntax + encodingSyntax + settingsSyntax + " [ON_DUPLICATE " + policies + "]" + labelsSyntax,
-		Keys:   insertKey, Flags: spec.DenyOOM,
+		Keys:   insertKey, Flags: spec.DenyOOM, UsesArrival: true,
 		Since: "1.0.0", Cost: "O(N) with N the number of rules" + lateCost,
-		Summary: "Adds a sample to a time series, which it creates if needed. The timestamp * is the leader's time.",
+		Summary: "Adds a sample to a time series, which it creates if needed. The timestamp * is the current time.",
 	},
 	Write: cmdAdd, Grows: sampleGrowth, GrowsAgain: command.Always, Effects: command.ByHandler,
 }
@@ -39,11 +39,11 @@ func sampleGrowth(v *keyspace.View, args command.Args) int64 {
 
 func isNow(arg []byte) bool { return len(arg) == 1 && arg[0] == '*' }
 
-// withTime returns args with the current time in place of a * at the given position.
-func withTime(t *keyspace.Txn, args command.Args, at int) command.Args {
+// withTime returns args with a time in place of a * at the given position.
+func withTime(args command.Args, at int, time int64) command.Args {
 	if isNow(args[at]) {
 		args = slices.Clone(args)
-		args[at] = strconv.AppendInt(nil, t.Wall(), 10)
+		args[at] = strconv.AppendInt(nil, time, 10)
 	}
 	return args
 }
@@ -64,9 +64,11 @@ func cmdAdd(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	default:
 		p, err = parsePolicy(args, "ON_DUPLICATE", policyOf(&t.View, s))
 	}
-	if err == nil {
-		x.Time, err = compaction{t, key, s}.addAlone(x, p)
+	if err != nil {
+		return err
 	}
+	c := compaction{txn: t, key: key, source: s}
+	time, err := c.addAlone(&x, p)
 	if err != nil {
 		return err
 	}
@@ -76,10 +78,11 @@ func cmdAdd(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		} else if exists && inheritsPolicy(&t.View, s) {
 			args = withPolicyOption(args[:4], p)
 		}
-		command.EmitVerbatim(t, withTime(t, args, 2))
+		command.EmitVerbatim(t, withTime(args, 2, x.Time))
+		c.emitCorrections()
 	}
 	t.Notify(keyspace.Modules, "ts.add", key)
-	w.Int(x.Time)
+	w.Int(time)
 	return nil
 }
 
@@ -88,28 +91,39 @@ func withPolicyOption(args command.Args, p policy) command.Args {
 }
 
 // addAlone is add for the only sample of a call.
-func (c compaction) addAlone(x sample, p policy) (int64, error) {
-	if s := c.source; s.isLate(x.Time) && exceedsWork(&c.txn.View, s.lateSteps(x.Time, 0)) {
+func (c *compaction) addAlone(x *sample, p policy) (int64, error) {
+	v, s, time := &c.txn.View, c.source, x.Time
+	if time == autoTime {
+		time, _ = s.now(v)
+	}
+	if s.isLate(time) && exceedsWork(v, s.lateSteps(time, 0)) {
 		return 0, errWork
 	}
 	return c.add(x, p)
 }
 
-// add stores a sample in the source, unless that ignores it, and applies the rules. It returns the time for the reply.
-func (c compaction) add(x sample, p policy) (int64, error) {
+// add stores a sample in the source, unless that ignores it, and applies the rules. It replaces an autoTime in x, and returns
+// the time for the reply.
+func (c *compaction) add(x *sample, p policy) (int64, error) {
 	s, v := c.source, &c.txn.View
+	auto, clock := x.Time == autoTime, s.clock
+	if auto {
+		x.Time, clock = s.now(v)
+	}
 	switch {
 	case x.Time < s.retained(allTime).from:
 		return 0, errTooOld
-	case s.ignores(x, p):
+	case s.ignores(*x, p):
 		return s.head.Last, nil
 	case !s.isLate(x.Time):
-		s.append(v, x)
+		if s.append(v, *x); auto {
+			s.clock = clock
+		}
 		c.txn.Changed(c.key)
-		c.appended(x)
+		c.appended(*x)
 		return x.Time, nil
 	}
-	if err := s.put(v, x, p); err != nil {
+	if err := s.put(v, *x, p); err != nil {
 		return 0, err
 	}
 	c.txn.Changed(c.key)
@@ -132,7 +146,7 @@ var declMAdd = command.Command{
 	Command: spec.Command{
 		Name: "TS.MADD", Syntax: "key timestamp value [key timestamp value ...]",
 		Keys:  []spec.KeySpec{{Flags: spec.RW | spec.Insert, Index: 1, Last: -1, Step: 3}},
-		Flags: spec.DenyOOM, SplitsByKey: true,
+		Flags: spec.DenyOOM, SplitsByKey: true, UsesArrival: true,
 		Since: "1.0.0", Cost: "O(N*M) with N the number of samples and M the number of rules" + lateCost,
 		Summary: "Adds samples to existing time series, and returns a timestamp or an error for each.",
 	},
@@ -155,26 +169,29 @@ func cmdMAdd(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		return err
 	}
 	var effect command.Args // the accepted samples
-	var now []byte          // what the effect has in place of *
 	if t.Effects() != nil {
-		effect, now = append(make(command.Args, 0, len(args)), args[0]), strconv.AppendInt(nil, t.Wall(), 10)
+		effect = append(make(command.Args, 0, len(args)), args[0])
 	}
+	c := compaction{txn: t}
 	w.Array(len(args) / 3)
 	for triple := range slices.Chunk(args[1:], 3) {
-		time, err := addExisting(t, triple)
+		x, err := parseSample(&t.View, triple[1], triple[2])
+		var time int64
+		if err == nil {
+			time, err = c.addExisting(triple[0], &x)
+		}
 		if t.Exhausted() { // the script is rolled back
 			return command.ErrOutOfSteps
 		}
 		if reply, failed := errors.AsType[resp.Error](err); failed {
 			w.Error(reply)
 		} else if w.Int(time); effect != nil {
-			if effect = append(effect, triple...); isNow(triple[1]) {
-				effect[len(effect)-2] = now
-			}
+			effect = append(effect, withTime(triple, 1, x.Time)...)
 		}
 	}
 	if effect != nil && t.Effects().Changed() {
 		emitBatch(t, effect)
+		c.emitCorrections()
 	}
 	return nil
 }
@@ -194,17 +211,15 @@ func emitBatch(t *keyspace.Txn, args command.Args) {
 	}
 }
 
-func addExisting(t *keyspace.Txn, triple command.Args) (time int64, err error) {
-	x, err := parseSample(&t.View, triple[1], triple[2])
-	if err != nil {
-		return 0, err
-	}
-	s, exists, _ := keyspace.Edit[*Series](t, triple[0])
+// addExisting makes the series at key the source, and adds a sample.
+func (c *compaction) addExisting(key []byte, x *sample) (time int64, err error) {
+	s, exists, _ := keyspace.Edit[*Series](c.txn, key)
 	if !exists {
 		return 0, errNotSeries
 	}
-	if time, err = (compaction{t, triple[0], s}).add(x, policyOf(&t.View, s)); err == nil {
-		t.Notify(keyspace.Modules, "ts.add", triple[0])
+	c.key, c.source = key, s
+	if time, err = c.add(x, policyOf(&c.txn.View, s)); err == nil {
+		c.txn.Notify(keyspace.Modules, "ts.add", key)
 	}
 	return time, err
 }
@@ -241,9 +256,12 @@ func batchSteps(v *keyspace.View, triples command.Args) (steps int64) {
 		if i == 0 || !bytes.Equal(triple[0], byKey[i-1][0]) {
 			s, newest, added = peek(v, triple[0]), -1, 0
 		}
-		time, err := parseTime(v, triple[1])
+		time, err := parseTime(triple[1])
 		if s == nil || err != nil {
 			continue
+		}
+		if time == autoTime {
+			time, _ = s.now(v)
 		}
 		if s.isLate(time) || time <= newest {
 			if steps += s.lateSteps(time, added); steps > command.MaxRepeatedSteps {
@@ -268,7 +286,7 @@ func declareIncrement(name, operand, verb string, sign float64) command.Command 
 	return command.Command{
 		Command: spec.Command{
 			Name: name, Syntax: "key " + operand + " [TIMESTAMP timestamp]" + retentionSyntax + encodingSyntax + settingsSyntax + labelsSyntax,
-			Keys: updateKey, Flags: spec.DenyOOM,
+			Keys: updateKey, Flags: spec.DenyOOM, UsesArrival: true,
 			Since: "1.0.0", Cost: "O(N) with N the number of rules" + lateCost,
 			Summary: verb + " the newest value of a time series, and stores the result as a sample at the same or a later time.",
 		},
@@ -280,7 +298,7 @@ func declareIncrement(name, operand, verb string, sign float64) command.Command 
 			}
 			return err
 		},
-		Grows: sampleGrowth, GrowsAgain: command.Always, Effects: command.Effect{Emit: emitIncrement},
+		Grows: sampleGrowth, GrowsAgain: command.Always, Effects: command.ByHandler,
 	}
 }
 
@@ -293,35 +311,43 @@ func increment(t *keyspace.Txn, args command.Args, sign float64) (int64, error) 
 	if err != nil {
 		return 0, err
 	}
-	x, last := sample{Time: t.Wall()}, sample{}
+	x, last := sample{Time: autoTime}, sample{}
 	if at := option(args, "TIMESTAMP"); at > 0 {
-		if x.Time, err = parseTime(&t.View, argument(args, at+1)); err != nil {
+		if x.Time, err = parseTime(argument(args, at+1)); err != nil {
 			return 0, err
 		}
 	}
+	time := x.Time
 	if exists {
-		last = s.head.LastSample()
+		if last = s.head.LastSample(); time == autoTime {
+			time, _ = s.now(&t.View)
+		}
 	}
 	switch x.Value = last.Value + float64(sign*change); {
 	case !exists:
 		if s, err = create(t, args); err != nil {
 			return 0, err
 		}
-	case x.Time < last.Time:
+	case time < last.Time:
 		return 0, errIncrementTime
 	case math.IsNaN(last.Value):
 		return 0, errIncrementNaN
 	}
-	return compaction{t, args[1], s}.addAlone(x, policyLast)
+	c := compaction{txn: t, key: args[1], source: s}
+	if time, err = c.addAlone(&x, policyLast); err == nil && t.Effects() != nil && t.Effects().Changed() {
+		emitIncrement(t, args, x.Time)
+		c.emitCorrections()
+	}
+	return time, err
 }
 
 // emitIncrement emits the call with the time that it has used.
-func emitIncrement(t *keyspace.Txn, args command.Args) {
+func emitIncrement(t *keyspace.Txn, args command.Args, time int64) {
 	at := option(args, "TIMESTAMP")
 	if at < 0 {
 		at, args = 3, slices.Concat(args[:3], command.Args{[]byte("TIMESTAMP"), []byte("*")}, args[3:])
 	}
-	command.EmitVerbatim(t, withTime(t, args, at+1))
+	command.EmitVerbatim(t, withTime(args, at+1, time))
 }
 
 var declDel = command.Command{
@@ -331,7 +357,7 @@ var declDel = command.Command{
 		Since: "1.6.0", Cost: "O(N) with N the number of chunks in the range; each rule also reads up to four buckets",
 		Summary: "Deletes the samples in a range of time, and updates the compactions.",
 	},
-	Write: cmdDel, Effects: command.AsVerbatim, Grows: sampleGrowth,
+	Write: cmdDel, Effects: command.ByHandler, Grows: sampleGrowth,
 }
 
 func cmdDel(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
@@ -355,7 +381,11 @@ func cmdDel(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	if deleted > 0 || len(rules) > 0 {
 		s.touch()
 		t.Changed(key)
-		compaction{t, key, s}.deleted(q.period, newest)
+		c := compaction{txn: t, key: key, source: s}
+		if c.deleted(q.period, newest); t.Effects() != nil {
+			command.EmitVerbatim(t, args)
+			c.emitCorrections()
+		}
 	}
 	t.Notify(keyspace.Modules, "ts.del", key)
 	w.Int(int64(deleted))
@@ -365,14 +395,17 @@ func cmdDel(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 func parseSample(v *keyspace.View, time, value []byte) (x sample, err error) {
 	command.SpendOnNumbers(v, value)
 	if x.Value, err = parseValue(value); err == nil {
-		x.Time, err = parseTime(v, time)
+		x.Time, err = parseTime(time)
 	}
 	return x, err
 }
 
-func parseTime(v *keyspace.View, arg []byte) (int64, error) {
+// autoTime stands for *, whose value depends on the series.
+const autoTime = -1
+
+func parseTime(arg []byte) (int64, error) {
 	if isNow(arg) {
-		return v.Wall(), nil
+		return autoTime, nil
 	}
 	switch time, ok := decimal.ParseInt(arg); {
 	case !ok:

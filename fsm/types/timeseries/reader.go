@@ -11,6 +11,8 @@ import (
 type reader struct {
 	series *Series
 	view   *keyspace.View // is charged for the work
+	// expired includes the stored samples that are older than the retention.
+	expired bool
 
 	samples []sample // of the chunk; empty at first
 }
@@ -22,7 +24,10 @@ func (r *reader) use(v *keyspace.View, s *Series) { r.view, r.series, r.samples 
 // in ascending order even if the chunks are reversed. fn must not modify them.
 func (r *reader) scan(p period, reverse bool, fn func([]sample) bool) {
 	s := r.series
-	if p = s.retained(p); s.count == 0 || p.from > p.to {
+	if !r.expired {
+		p = s.retained(p)
+	}
+	if s.count == 0 || p.from > p.to {
 		return
 	}
 	first, last := s.rankOf(p.from), s.rankOf(p.to)
@@ -60,6 +65,19 @@ func (r *reader) nearest(p period, reverse bool) (x sample, ok bool) {
 	r.scan(p, reverse, func(samples []sample) bool {
 		if x, ok = samples[0], true; reverse {
 			x = samples[len(samples)-1]
+		}
+		return false
+	})
+	return x, ok
+}
+
+// numberInChunk is like nearest for a sample that is not NaN. It gives up after one chunk.
+func (r *reader) numberInChunk(p period, reverse bool) (x sample, ok bool) {
+	r.scan(p, reverse, func(samples []sample) bool {
+		for _, each := range samples {
+			if !math.IsNaN(each.Value) && (reverse || !ok) {
+				x, ok = each, true
+			}
 		}
 		return false
 	})

@@ -2,7 +2,9 @@ package timeseries
 
 import (
 	"math"
+	"slices"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/types/timeseries/aggregate"
 )
@@ -13,7 +15,22 @@ type rule struct {
 	duration, align int64
 	start           int64 // of the open bucket, or notStarted
 	open            aggregate.State
+	history
 }
+
+// history holds what lets a rule compute a bucket again without all of its samples. It is zero below feature.Series810.
+type history struct {
+	// previous is the open bucket without the source's newest sample. Its Kind is 0 if it is unknown.
+	previous aggregate.State
+	// trimmed holds the samples that the retention has dropped from the bucket at trimmedStart. Its Kind is 0 if there are none.
+	trimmed      aggregate.State
+	trimmedStart int64
+	// recomputed is set if the open bucket was computed again, so that a Redis replica may have another result.
+	recomputed bool
+}
+
+// exact reports whether rules give the right result where the module does not. An import must reach the state of its source.
+func exact(v *keyspace.View) bool { return v.ClusterVersion >= feature.Series810 && !v.Imported }
 
 const notStarted = -1
 
@@ -43,23 +60,58 @@ type compaction struct {
 	txn    *keyspace.Txn
 	key    []byte
 	source *Series
+
+	corrections []correction
+}
+
+// A correction is a change to a destination that a Redis replica would get wrong.
+type correction struct {
+	dest    []byte
+	x       sample
+	removed bool
+}
+
+// correct records that the destination's sample at a time is now as given.
+func (c *compaction) correct(r *rule, x sample, removed bool) {
+	if c.txn.Effects() != nil {
+		c.corrections = append(c.corrections, correction{r.dest, x, removed})
+	}
+}
+
+// emitCorrections must follow the effect of the command itself.
+func (c *compaction) emitCorrections() {
+	for _, fix := range c.corrections {
+		switch x := fix.x; {
+		case x.Time < editLinked(c.txn, fix.dest).retained(allTime).from:
+		case fix.removed:
+			c.txn.Effect("TS.DEL", fix.dest, TypeID).Int(x.Time).Int(x.Time)
+		case !math.IsInf(x.Value, 0): // TS.ADD accepts no infinity
+			c.txn.Effect("TS.ADD", fix.dest, TypeID).Int(x.Time).Arg(appendValue(nil, x.Value)).Word("ON_DUPLICATE").Word("LAST")
+		}
+	}
 }
 
 // appended follows a new sample. It looks at a destination only when a bucket closes.
-func (c compaction) appended(x sample) {
+func (c *compaction) appended(x sample) {
 	stale, rules := false, c.source.rules()
 	for i := range rules {
 		r := &rules[i]
 		c.txn.Spend(appendSteps)
+		whole := r.previous.Kind != 0 // r.open has all samples of its bucket
 		switch b := r.bucket(x.Time); {
 		case r.start == notStarted:
 			r.begin(b)
+			whole = false
 		case b.from <= r.start:
 		case isDestination(peekLinked(&c.txn.View, c.key, r.dest), c.key):
 			c.closeBucket(r, x)
 			r.begin(b)
+			whole = true
 		default:
 			stale = true
+		}
+		if r.previous = (aggregate.State{}); whole && exact(&c.txn.View) {
+			r.previous = r.open
 		}
 		r.open.Add([]sample{x})
 	}
@@ -69,38 +121,58 @@ func (c compaction) appended(x sample) {
 }
 
 // closeBucket writes the open bucket, as TS.ADD would. next is the sample that closes it.
-func (c compaction) closeBucket(r *rule, next sample) {
+func (c *compaction) closeBucket(r *rule, next sample) {
 	if !math.IsNaN(next.Value) {
 		r.open.Follow(next)
 	}
 	if r.open.Used && !r.open.Undefined() { // TS.DEL can leave a used bucket without numbers
 		dest, x := editLinked(c.txn, r.dest), sample{Time: r.start, Value: r.open.Result()}
 		if x.Time >= dest.retained(allTime).from && !dest.ignores(x, policyLast) {
-			c.write(r, x)
+			if c.write(r, x); r.recomputed {
+				c.correct(r, x, false)
+			}
 		}
 		c.txn.Notify(keyspace.Modules, "ts.add:dest", r.dest)
 	}
+	r.recomputed = false
 	r.open.Advance()
 }
 
 // inserted follows a late sample, by computing its bucket again.
-func (c compaction) inserted(time int64) {
+func (c *compaction) inserted(time int64) {
 	rules := c.dropStaleRules()
 	for i := range rules {
 		r := &rules[i]
-		if b := r.bucket(time); b.to >= c.source.head.Last {
+		switch b := r.bucket(time); {
+		case time == c.source.head.Last && r.start == b.from && exact(&c.txn.View):
+			c.replaceNewest(r, b)
+		case b.to >= c.source.head.Last:
 			c.reopen(r, b)
-		} else {
+		default:
 			c.rewrite(r, b)
 		}
 	}
 }
 
+// replaceNewest follows a new value of the newest sample, which is in the open bucket b. It reads the bucket only if the
+// rule does not know its previous state.
+func (c *compaction) replaceNewest(r *rule, b period) {
+	x := c.source.head.LastSample()
+	if c.txn.Spend(appendSteps); r.previous.Kind == 0 {
+		r.previous = c.compute(r, b, x.Time-1).State
+	}
+	r.open, r.recomputed = r.previous, true
+	r.open.Add([]sample{x})
+}
+
 // deleted follows the removal of the samples in p. newest was the time of the last sample before.
-func (c compaction) deleted(p period, newest int64) {
+func (c *compaction) deleted(p period, newest int64) {
 	rules := c.dropStaleRules()
 	for i := range rules {
 		r := &rules[i]
+		if r.trimmed.Kind != 0 && p.from <= r.bucket(r.trimmedStart).to && p.to >= r.trimmedStart { // the retention was raised
+			r.trimmed, r.trimmedStart = aggregate.State{}, 0
+		}
 		open, first, last := r.bucket(newest), r.bucket(p.from), r.bucket(p.to)
 		if p.from < open.from {
 			emptied := period{first.from, last.from} // starts of buckets; the destination may have other samples after them
@@ -119,7 +191,7 @@ func (c compaction) deleted(p period, newest int64) {
 }
 
 // reopenPrevious takes the last bucket back from the destination, because the open bucket has become empty.
-func (c compaction) reopenPrevious(r *rule, newest int64) {
+func (c *compaction) reopenPrevious(r *rule, newest int64) {
 	var last int64
 	if dest := editLinked(c.txn, r.dest); dest.count > 0 && newest > 0 {
 		last = dest.head.Last
@@ -132,58 +204,132 @@ func (c compaction) reopenPrevious(r *rule, newest int64) {
 }
 
 // reopen computes the state of the open bucket from the samples in b, and reports whether there are any.
-func (c compaction) reopen(r *rule, b period) bool {
-	state, found := c.compute(r.open.Kind, b)
-	state.Used = r.open.Used
-	r.open = state
-	return found
+func (c *compaction) reopen(r *rule, b period) bool {
+	got := c.compute(r, b, b.to)
+	if exact(&c.txn.View) && r.start != notStarted {
+		r.recomputed = true
+	} else {
+		got.Used = r.open.Used
+	}
+	r.open, r.previous = got.State, aggregate.State{}
+	return got.found
 }
 
 // rewrite computes a closed bucket again and stores it, unless it has no samples. It reports whether it has any.
-func (c compaction) rewrite(r *rule, b period) bool {
-	state, found := c.compute(r.open.Kind, b)
-	if found {
-		c.write(r, sample{Time: b.from, Value: state.Result()})
+func (c *compaction) rewrite(r *rule, b period) bool {
+	if r.open.Kind == aggregate.TWA { // the sample before the open bucket may have changed
+		r.previous = aggregate.State{}
 	}
-	return found
+	got := c.compute(r, b, b.to)
+	x, hasResult := sample{Time: b.from, Value: got.Result()}, got.Used || !exact(&c.txn.View)
+	switch {
+	case !got.found:
+		return false
+	case hasResult:
+		c.write(r, x)
+	default:
+		c.erase(r, period{b.from, b.from})
+	}
+	if got.differs {
+		c.correct(r, x, !hasResult)
+	}
+	return true
 }
 
-// compute aggregates a bucket. As in Redis, it does not skip NaNs, although appended does.
-func (c compaction) compute(kind aggregate.Kind, b period) (state aggregate.State, found bool) {
-	state = aggregate.New(kind, false)
-	state.Bound(uint64(b.from), uint64(b.to)+1)
-	r := reader{series: c.source, view: &c.txn.View}
-	if kind == aggregate.TWA {
-		if x, ok := r.nearest(period{0, b.from - 1}, true); ok {
-			state.Precede(x)
+// computed is the result of reading a bucket.
+type computed struct {
+	aggregate.State
+	found   bool // it has samples, which the aggregator need not accept
+	differs bool // the module may get another result
+}
+
+// compute aggregates the samples of a bucket up to a time. Unless the rules are exact, it does as the module does: it omits
+// the samples that are older than the retention, and does not skip NaNs, although appended does.
+func (c *compaction) compute(r *rule, b period, upTo int64) (got computed) {
+	isExact, kind := exact(&c.txn.View), r.open.Kind
+	in := reader{series: c.source, view: &c.txn.View, expired: isExact}
+	neighbor := func(p period, reverse bool) (x sample, ok bool) {
+		if x, ok = in.nearest(p, reverse); ok && isExact && math.IsNaN(x.Value) {
+			got.differs = true
+			return in.numberInChunk(p, reverse)
+		}
+		return x, ok
+	}
+	got.State, got.differs = aggregate.New(kind, false), isExact && b.from <= c.source.retained(allTime).from && c.source.retention > 0
+	switch trimmed := isExact && r.trimmed.Kind != 0; {
+	case trimmed && r.trimmedStart == b.from:
+		got.State, got.found = r.trimmed, true
+	case kind == aggregate.TWA:
+		if x, ok := neighbor(period{0, b.from - 1}, true); ok {
+			got.Precede(x)
+			got.differs = got.differs || x.Time < c.source.retained(allTime).from
+		} else if trimmed && r.trimmedStart < b.from {
+			got.State = r.trimmed
+			got.Advance()
+			got.differs = true
 		}
 	}
-	r.scan(b, false, func(samples []sample) bool {
-		state.AddAll(samples)
-		found = true
+	got.Bound(uint64(b.from), uint64(b.to)+1)
+	in.scan(period{b.from, upTo}, false, func(samples []sample) bool {
+		if got.found = true; !isExact {
+			got.AddAll(samples)
+			return true
+		}
+		got.Add(samples)
+		got.differs = got.differs || slices.ContainsFunc(samples, func(x sample) bool { return !kind.Accepts(x.Value) })
 		return true
 	})
 	if kind == aggregate.TWA && b.to < math.MaxInt64 {
-		if x, ok := r.nearest(period{b.to + 1, math.MaxInt64}, false); ok {
-			state.Follow(x)
+		if x, ok := neighbor(period{b.to + 1, math.MaxInt64}, false); ok {
+			got.Follow(x)
 		}
 	}
-	return state, found
+	return got
 }
 
-func (c compaction) write(r *rule, x sample) {
+// horizon returns the time of the oldest sample that the rule needs for the buckets from the given time on.
+func (r *rule) horizon(oldest int64) int64 {
+	from := r.bucket(oldest).from
+	if r.open.Kind == aggregate.TWA && from > 0 {
+		return r.bucket(from - 1).from
+	}
+	return from
+}
+
+// keepTrimmed adds the samples of a chunk that the retention drops to r.trimmed.
+func (r *rule) keepTrimmed(samples []sample) {
+	for len(samples) > 0 {
+		b := r.bucket(samples[0].Time)
+		if r.trimmed.Kind == 0 || r.trimmedStart != b.from {
+			last := r.trimmed
+			if r.trimmed, r.trimmedStart = aggregate.New(r.open.Kind, false), b.from; last.Kind == aggregate.TWA {
+				r.trimmed = last
+				r.trimmed.Advance()
+			}
+			r.trimmed.Bound(uint64(b.from), uint64(b.to)+1)
+		}
+		n, found := search(samples, b.to)
+		if found {
+			n++
+		}
+		r.trimmed.Add(samples[:n])
+		samples = samples[n:]
+	}
+}
+
+func (c *compaction) write(r *rule, x sample) {
 	_ = editLinked(c.txn, r.dest).store(&c.txn.View, x, policyLast) // that policy refuses nothing
 	c.txn.Changed(r.dest)
 }
 
-func (c compaction) erase(r *rule, p period) {
+func (c *compaction) erase(r *rule, p period) {
 	if editLinked(c.txn, r.dest).delete(&c.txn.View, p) > 0 {
 		c.txn.Changed(r.dest)
 	}
 }
 
 // dropStaleRules returns the rules that remain.
-func (c compaction) dropStaleRules() []rule {
+func (c *compaction) dropStaleRules() []rule {
 	before := len(c.source.rules())
 	if c.source.dropStaleRules(&c.txn.View, c.key); len(c.source.rules()) < before {
 		c.txn.Changed(c.key)

@@ -19,7 +19,10 @@ import (
 // In a snapshot, the first part is the header, and each later part has some chunks, in ascending order. An edit of a slot
 // move is its kind, followed by a header, a chunk, or the first time of a chunk to remove.
 //
-//	header:   settings, labels, has a source, source, the number of rules, rules
+//	header:   settings, labels, has a source, source, the number of rules, rules; then the clock and each rule's history,
+//	          unless all are zero
+//	clock:    arrived, paced, unit, newest
+//	history:  recomputed, the start of trimmed; for previous and trimmed: known, and if so used and the fields
 //	settings: retention, ignored time, ignored value, chunk size, policy, uncompressed
 //	rule:     destination, duration, alignment, start + 1, aggregator, used, the fields of aggregate.State.Code
 //	chunk:    first time, the result of gorilla.Chunk.AppendTo
@@ -106,10 +109,37 @@ func (s *Series) appendHeader(b []byte) []byte {
 		w.Bool(&r.open.Used)
 		r.open.Code(&w)
 	}
+	if s.clock == (sampleClock{}) && !slices.ContainsFunc(l.rules, func(r rule) bool { return r.history != history{} }) {
+		return w.b
+	}
+	w.ints(s.clock.arrived, s.clock.paced, int64(s.clock.unit))
+	w.Bool(&s.clock.newest)
+	for _, r := range l.rules { // a copy, because a snapshot must not write to the series
+		r.codeHistory(&w)
+	}
 	return w.b
 }
 
-// readHeader replaces the settings, labels and links of s, unless data is invalid.
+// codeHistory passes the fields of r.history to c.
+func (r *rule) codeHistory(c aggregate.Codec) {
+	start := uint64(r.trimmedStart)
+	c.Bool(&r.recomputed)
+	c.Uint(&start)
+	r.trimmedStart = int64(start)
+	for _, state := range [...]*aggregate.State{&r.previous, &r.trimmed} {
+		known := state.Kind != 0
+		if c.Bool(&known); !known {
+			continue
+		}
+		if state.Kind == 0 {
+			*state = aggregate.New(r.open.Kind, false)
+		}
+		c.Bool(&state.Used)
+		state.Code(c)
+	}
+}
+
+// readHeader replaces the settings, labels, links and clock of s, unless data is invalid.
 func (s *Series) readHeader(data []byte) error {
 	r, l := fieldReader{wire.NewCursor(data)}, new(links)
 	next := settings{retention: int64(r.Uvarint()), ignoreTime: int64(r.Uvarint())}
@@ -126,17 +156,26 @@ func (s *Series) readHeader(data []byte) error {
 		each.open.Code(&r)
 		l.rules = append(l.rules, each)
 	}
+	var clock sampleClock
+	if r.Err() == nil && r.Len() > 0 {
+		clock = sampleClock{arrived: int64(r.Uvarint()), paced: int64(r.Uvarint()), unit: uint32(r.upTo(math.MaxUint32))}
+		r.Bool(&clock.newest)
+		for i := range l.rules {
+			l.rules[i].codeHistory(&r)
+		}
+	}
 	if r.End() != nil || !next.valid() || !labels.Valid() || !l.valid() {
 		return errHeader
 	}
 	s.settings, s.labels, s.links = next, append(keyspace.Labels(nil), labels...), l.orNil()
+	s.clock = clock
 	return nil
 }
 
 func (l *links) valid() bool {
 	for i, r := range l.rules {
 		repeated := slices.ContainsFunc(l.rules[:i], func(other rule) bool { return bytes.Equal(other.dest, r.dest) })
-		if repeated || r.duration <= 0 || r.align < 0 || r.start < notStarted || r.open.Kind == 0 {
+		if repeated || r.duration <= 0 || r.align < 0 || r.start < notStarted || r.open.Kind == 0 || r.trimmedStart < 0 {
 			return false
 		}
 	}

@@ -1,4 +1,4 @@
-// Package timeseries is the type of time series, with the TS commands of Redis 8.8. See DESIGN.md.
+// Package timeseries is the type of time series, with the TS commands of Redis 8.10. See DESIGN.md.
 package timeseries
 
 import (
@@ -57,6 +57,8 @@ type Series struct {
 	sealedSize int
 	count      int // of the stored samples, some of which may be older than the retention
 
+	clock sampleClock
+
 	ws      *dict.Workspace
 	tracked *tracking // nil before the first Track
 }
@@ -70,6 +72,9 @@ type tracking struct {
 
 // seriesOverhead is about the memory of a Series.
 const seriesOverhead = 208
+
+// The memory of a Series and of a rule that Size omits, because it must not differ from that of earlier cluster versions.
+const uncountedHeader, uncountedRule = 32, 192
 
 // touch saves the fields of s in the undo log. The table logs its own changes.
 func (s *Series) touch() {
@@ -98,7 +103,7 @@ func (s *Series) Size() int {
 // Overhead implements keyspace.Value.
 func (s *Series) Overhead(samples int) int {
 	const tableHeader, trackingSize = 176, 24
-	overhead := s.head.Spare() + dict.Slack(s.labels)
+	overhead := s.head.Spare() + dict.Slack(s.labels) + uncountedHeader + uncountedRule*len(s.rules())
 	if s.tracked != nil {
 		overhead += trackingSize
 	}

@@ -1,0 +1,47 @@
+package timeseries
+
+import (
+	"math"
+
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+)
+
+// Limits on the times for *, in milliseconds. Changing them requires a new cluster version.
+const (
+	maxBackdating = 10_000 // how long before its log entry a sample can be
+	minLead       = 10     // how far a series may run ahead of the clock for a command that has not waited
+	maxLead       = 1000   // and for one that has
+)
+
+// sampleClock holds what a series remembers of the last command to which it gave a new time for *. See DESIGN.md.
+type sampleClock struct {
+	arrived int64  // on the wall clock of some node
+	paced   int64  // the sample's time in log time, which no correction of the wall clock moves
+	unit    uint32 // of keyspace.Arrival
+	newest  bool   // no later sample has been added with a time of its own
+}
+
+// now returns the time for a *, and the clock that the series has once it stores that sample.
+func (s *Series) now(v *keyspace.View) (int64, sampleClock) {
+	if v.ClusterVersion < feature.Series810 || v.Imported || v.Arrival == nil {
+		return v.Wall(), sampleClock{}
+	}
+	arrived, lead := v.Wall(), int64(0)
+	if v.Arrival.Time > 0 {
+		arrived, lead = v.Arrival.Time, minLead
+	}
+	age := min(max(v.Wall()-arrived, 0), maxBackdating)
+	time, next := v.Wall()-age, sampleClock{arrived, v.Now() - age, uint32(v.Arrival.Unit), true}
+	if s.count == 0 || s.head.Last > v.Wall() && !s.clock.newest { // as in Redis, a client's time may be in the future
+		return time, next
+	}
+	last, c := s.head.Last, s.clock
+	next.paced = max(next.paced, c.paced+1)
+	sameUnit := arrived == c.arrived && next.unit == c.unit
+	crowded := arrived <= c.arrived && next.paced > v.Now()+min(lead+age, maxLead)
+	if (sameUnit || crowded) && last >= time || last == math.MaxInt64 {
+		return last, c
+	}
+	return max(time, last+1), next
+}
