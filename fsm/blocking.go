@@ -24,6 +24,12 @@ func (m *Machine) BlockTimeout(args [][]byte) (timeout int64, waits bool) {
 	return w.Timeout, waits
 }
 
+// RunsAtTimeout reports whether a blocking command must run when it times out; see Wait.Partial.
+func (m *Machine) RunsAtTimeout(args [][]byte) bool {
+	w, waits := m.waitFor(m.status.load(), args)
+	return waits && w.Partial
+}
+
 // waitFor returns what a blocking command waits for in the state s.
 func (m *Machine) waitFor(s *published, args [][]byte) (w Wait, waits bool) {
 	return blocking.WaitFor(m.commands, args, s.system.Effective(), s.now+s.wallOffset)
@@ -46,7 +52,7 @@ func (m *Machine) Await(p *entry.Proposal, now int64, begin func(w *Wait, run bo
 	}
 	v := m.keys.View(p.DB, keyspace.Instant{Logged: s.now, Now: max(now, s.now)})
 	run := guard.HasLeft(s.system.Shards(), w.Keys[0]) || w.Ready(v)
-	if !run && p.Commands[0].Read {
+	if (!run || w.Partial) && p.Commands[0].Read {
 		p.Commands[0].Args = w.ResolveIDs(v, p.Commands[0].Args)
 	}
 	begin(&w, run)

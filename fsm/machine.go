@@ -125,6 +125,7 @@ func (m *Machine) replace(keys *keyspace.Space, state *system.State) {
 	m.keys.Configure(state)
 	m.keys.EnableTiering(m.tiering)
 	m.keys.SetSpillsExpiring(state.Effective() >= feature.ReservedMemory)
+	m.keys.SetSignalsVersion(state.Effective())
 	m.keys.SetInlineSizes(state.Effective() >= feature.InlineSizes)
 	m.keys.SetAccessLog(m.access)
 	m.keys.OnCopy(m.pressure.CountWrite)

@@ -47,7 +47,7 @@ func (m *Machine) MergeParts(args, parts [][]byte, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	v := &keyspace.View{Memory: m.NewMeter()}
+	v := &keyspace.View{Memory: m.NewMeter(), ClusterVersion: m.status.load().system.Effective()}
 	w.SetGuard(v.Memory)
 	defer w.SetGuard(nil)
 	if c.CanParse(v, args) {

@@ -72,6 +72,7 @@ func (a *applier) changeSystem(next *system.State, err error) error {
 	if next.Version() != a.system.Version() {
 		a.txn = nil // the cached Txn has the old version
 		a.m.keys.SetSpillsExpiring(next.Effective() >= feature.ReservedMemory)
+		a.m.keys.SetSignalsVersion(next.Effective())
 		a.m.keys.SetInlineSizes(next.Effective() >= feature.InlineSizes)
 	}
 	a.system = next

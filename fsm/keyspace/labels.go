@@ -108,6 +108,27 @@ func (v *View) EachLabeled(name, value []byte, fn func(Entry) bool) {
 	})
 }
 
+// CountLabels returns about the number of labels that all keys have.
+func (v *View) CountLabels() int { return v.data().labels.Len() }
+
+// EachWithLabels calls fn once for every live key that has labels, until fn returns false.
+func (v *View) EachWithLabels(fn func(Entry) bool) {
+	const lookupSteps = 15
+	v.space.losses.noteWalk(v)
+	d := v.data()
+	d.labels.Ascend(0, func(at uint64, r dict.Record) bool {
+		v.Spend(lookupSteps)
+		pos := binary.BigEndian.Uint64(r.Key)
+		return !v.Exhausted() && (v.space.mask.hidesPosition(pos) || d.ascendSpan(span{pos, pos + 1}, func(_ uint64, r dict.Record) bool {
+			e := v.space.entryOf(r)
+			for name, value := range labelsOf(e.obj).All { // the record of its first label stands for the key
+				return v.space.labelPosition(name, value) != at || !v.exists(e) || fn(e)
+			}
+			return true
+		}))
+	})
+}
+
 // labelPosition returns a label's position in the index. It is below the largest integer.
 func (s *Space) labelPosition(name, value []byte) uint64 {
 	return (bits.RotateLeft64(s.hasher.Hash(name), 1) ^ s.hasher.Hash(value)) >> 1

@@ -52,4 +52,14 @@ func (t *Txn) Signal(key []byte) {
 }
 
 // canUnblock reports whether storing or overwriting o can unblock a client. o may be nil.
-func (s *Space) canUnblock(t Type) bool { return s.types.rows[t].Signals != NoSignals }
+func (s *Space) canUnblock(t Type) bool { return s.signalMode(t) != NoSignals }
+
+func (s *Space) signalMode(t Type) SignalMode {
+	if row := &s.types.rows[t]; s.signalsVersion >= row.SignalsFrom {
+		return row.Signals
+	}
+	return NoSignals
+}
+
+// SetSignalsVersion sets the cluster version for Storage.SignalsFrom.
+func (s *Space) SetSignalsVersion(version uint64) { s.signalsVersion = version }

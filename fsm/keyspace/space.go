@@ -66,9 +66,10 @@ type Space struct {
 	savepoint savepoint
 	cloned    int64 // bytes that clones have copied, by Value.CloneCost; differs between replicas
 	// written and shared are the byte counts returned by Written and Shared.
-	written       int
-	shared        int
-	writtenBefore int64 // the sum that ResetWritten has taken away
+	written        int
+	shared         int
+	writtenBefore  int64  // the sum that ResetWritten has taken away
+	signalsVersion uint64 // see SetSignalsVersion
 	tierState
 	slotState // zero unless the cluster is sharded; see slots.go
 	// The remaining fields collect output for observers, and are zero if there are none.
@@ -635,7 +636,7 @@ func (d *database) remove(at place, key []byte) (before meta, was Type, stored b
 	d.noteKey(at.pos)
 	before, was = old.meta(), old.Type()
 	d.noteChange(key, was)
-	if s := d.space; s.signals != nil && s.types.rows[was].Signals == SignalStoresAndRemovals && !s.mask.hides(key) {
+	if s := d.space; s.signals != nil && s.signalMode(was) == SignalStoresAndRemovals && !s.mask.hides(key) {
 		s.signals.add(d.number, key)
 	}
 	paused := d.space.log.Active() && d.space.beforeReplace(old.obj, nil)

@@ -41,9 +41,12 @@ type View struct {
 	Memory *workmem.Meter
 	// Budget is the budget of the log entry, or nil outside an entry.
 	Budget interface{ ShortOfMemory() bool }
+	// MayRead reports whether the user may read a key, and is nil if there is no restriction. It is valid only in a command
+	// that finds its keys by their contents.
+	MayRead func(key []byte) bool
 	// Arrival describes the client's command or transaction. It is nil outside a log entry.
 	Arrival *Arrival
-	// Empty is set by a blocking command that found nothing and replied with a null.
+	// Empty is set by a blocking command that must wait, and has written its reply for a timeout.
 	Empty bool
 	// Cache, if set, holds results of earlier reads.
 	Cache Cache

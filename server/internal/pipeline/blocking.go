@@ -196,7 +196,7 @@ func (b *Batch) missedFirstRun(p *api.Content) bool {
 // isOverdue reports whether a command whose wait timed out at log time now should have run by then.
 func (b *Batch) isOverdue(p *api.Content, now int64) bool {
 	m := b.cfg.Machine
-	return b.canServe(p) || b.blocking.wrongType && m.HasWrongType(p) || m.MissedRun(p, now-b.Waiter.Waited.Milliseconds())
+	return b.canServe(p) || m.RunsAtTimeout(p.Commands[0].Args) || b.blocking.wrongType && m.HasWrongType(p) || m.MissedRun(p, now-b.Waiter.Waited.Milliseconds())
 }
 
 // isLeaderUnavailable reports whether a command had no effect because it did not reach a usable
@@ -250,7 +250,8 @@ func (b *Batch) blockOnFollower(it *item, p *api.Content) (ready bool) {
 		b.showBlocked(it)
 		var reason block.Reason
 		b.waitBetweenReplies(func() { reason = b.awaitKeys(it, keys, deadline, hasData) })
-		if ready = (reason == block.Served || reason == block.TimedOut) && hasData(); !ready && reason != block.Served {
+		ready = (reason == block.Served || reason == block.TimedOut) && hasData()
+		if ready = ready || reason == block.TimedOut && b.cfg.Machine.RunsAtTimeout(it.args); !ready && reason != block.Served {
 			b.replyUnserved(it, reason)
 			return false
 		}

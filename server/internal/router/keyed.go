@@ -72,10 +72,10 @@ func (c *Client) Block(ctx context.Context, call *Call, until time.Time) ([]byte
 	return c.Reply(ctx, call)
 }
 
-// resolve replaces the "$" of a blocking read by the stream's last ID, so that the command misses no entry if it has
+// resolve replaces the "$" or "+" of a blocking read by a position, so that the command misses nothing if it has
 // to be sent again.
 func (c *Client) resolve(ctx context.Context, r *request) error {
-	if r.call.writes || !slices.ContainsFunc(r.args, func(a []byte) bool { return string(a) == "$" }) {
+	if r.call.writes || !slices.ContainsFunc(r.args, func(a []byte) bool { return string(a) == "$" || string(a) == "+" }) {
 		return nil
 	}
 	reply, err := c.parse(c.Do(ctx, NewCall(r.call.caller, r.slot, op(OpResolve, r.args...), false)))

@@ -129,9 +129,9 @@ func (c *Command) RunRead(v *keyspace.View, args [][]byte, w *resp.Writer) error
 func (c *Command) FindsKeys() bool { return c.Prefixes != nil || c.Query != nil }
 
 // CheckPrefixes returns an error unless p grants the access that a call needs to indexes, or to the keys that
-// it finds. FindsKeys must be true.
+// it finds. It sets v.MayRead for the handler. FindsKeys must be true.
 func (c *Command) CheckPrefixes(v *keyspace.View, args [][]byte, p *permission.Permissions) error {
-	if p == nil {
+	if v.MayRead = nil; p == nil {
 		return nil
 	}
 	if !c.CanParse(v, args) {
@@ -141,7 +141,10 @@ func (c *Command) CheckPrefixes(v *keyspace.View, args [][]byte, p *permission.P
 		if p.AllowsPrefixes(c.Spec(), args, []string{""}, permission.Reading) {
 			return nil
 		}
-		return c.Query.Authorize(v, args, func(key []byte) bool { return p.AllowsRead(c.Spec(), args, key) })
+		if v.MayRead = func(key []byte) bool { return p.AllowsRead(c.Spec(), args, key) }; c.Query.Authorize == nil {
+			return nil
+		}
+		return c.Query.Authorize(v, args, v.MayRead)
 	}
 	prefixes, need := c.Prefixes(v, args)
 	if !p.AllowsPrefixes(c.Spec(), args, prefixes, need) {
@@ -153,7 +156,7 @@ func (c *Command) CheckPrefixes(v *keyspace.View, args [][]byte, p *permission.P
 // CheckCaller is like CheckPrefixes for the permissions that accompany cmd.
 func (c *Command) CheckCaller(v *keyspace.View, cmd *entry.Command) error {
 	if cmd.Caller == nil {
-		return nil
+		return c.CheckPrefixes(v, cmd.Args, nil)
 	}
 	return c.CheckPrefixes(v, cmd.Args, permission.Decode(cmd.Caller.Permissions))
 }
