@@ -32,6 +32,8 @@ var newForms = map[string]uint64{
 	"XADD": feature.StreamRefs, "XTRIM": feature.StreamRefs,
 	"XREAD": feature.Redis810, "XREADGROUP": feature.Redis810,
 	"FT.ALTER": feature.SearchOptions,
+
+	"TS.MRANGE": feature.Series810, "TS.MREVRANGE": feature.Series810,
 }
 
 // TestNewCommandsNameTheirVersion guards rolling upgrades. Nodes on the previous release apply

@@ -5,6 +5,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -99,6 +100,32 @@ func TestLabelQueriesNeedEveryMatch(t *testing.T) {
 			c.expect(want, "MULTI", query+filter, "EXEC")
 			c.expect(want, "MULTI", "TS.INCRBY public 1", query+filter, "EXEC")
 			c.expect(want, `EVAL "return redis.pcall(unpack(ARGV))" 0 `+query+filter)
+		}
+	}
+}
+
+func TestQueryLabelsSkipsUnreadableSeries(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t, "n1", longLeaderWait).Start().WaitReady(proc.Timeout)
+	n.MustDo("TS.CREATE", "public", "LABELS", "owner", "all")
+	n.MustDo("TS.CREATE", "secret", "LABELS", "owner", "boss")
+	n.MustDo("ACL", "SETUSER", "reader", "on", "nopass", "+@all", "~public", "%W~secret")
+	c, query := n.Client().Conn(), []any{"TS.QUERYLABELS", "VALUES", "owner"}
+	defer c.Close()
+	script := append([]any{"EVAL", "return redis.call(unpack(ARGV))", 0}, query...)
+	readOnly := append([]any{"EVAL_RO"}, script[1:]...)
+	for _, user := range []struct{ name, want string }{{"reader", "[all]"}, {"default", "[all boss]"}} {
+		proc.Must(t, c.AuthACL(context.Background(), user.name, "any").Err())
+		for _, calls := range [][][]any{
+			{query}, {script}, {readOnly}, {readOnly}, {{"MULTI"}, query, {"EXEC"}}, {{"MULTI"}, {"TS.INCRBY", "public", 1}, query, {"EXEC"}},
+		} {
+			var got string
+			for _, call := range calls {
+				got = fmt.Sprint(c.Do(context.Background(), call...).Result())
+			}
+			if !strings.Contains(got, user.want) {
+				t.Errorf("%v as %s: got %s, want %s", calls, user.name, got, user.want)
+			}
 		}
 	}
 }

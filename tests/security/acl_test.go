@@ -102,6 +102,7 @@ var keyed = []string{
 	"TDIGEST.MIN @", "TDIGEST.QUANTILE @ 0.5", "TDIGEST.RANK @ 1", "TDIGEST.RESET @", "TDIGEST.REVRANK @ 1", "TDIGEST.TRIMMED_MEAN @ 0 1",
 	"TS.ADD @ 1 1", "TS.ALTER @", "TS.CREATE @", "TS.CREATERULE @ @ AGGREGATION avg 1", "TS.DECRBY @ 1", "TS.DEL @ 0 1", "TS.DELETERULE @ @", "TS.GET @",
 	"TS.INCRBY @ 1", "TS.INFO @", "TS.MADD @ 1 1 @ 2 2", "TS.RANGE @ - +", "TS.REVRANGE @ - +",
+	"TS.NRANGE 2 @ @ - +", "TS.NREVRANGE 2 @ @ - +", "TS.READ @ -",
 	"FT.SUGADD @ a 1", "FT.SUGDEL @ a", "FT.SUGGET @ a", "FT.SUGLEN @",
 
 	"GEOADD @ 1 1 a", "GEODIST @ a b", "GEOHASH @ a", "GEOPOS @ a", "GEORADIUS @ 1 1 1 m", "GEORADIUS @ 1 1 1 m STORE @", "GEORADIUS @ 1 1 1 m STOREDIST @", "GEORADIUS_RO @ 1 1 1 m", "GEORADIUSBYMEMBER @ a 1 m",

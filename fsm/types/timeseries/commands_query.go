@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/types/timeseries/aggregate"
 	"github.com/raftkv/raftkv/resp"
@@ -22,6 +23,16 @@ var declQueryIndex = declareQuery(parseQueryIndex, spec.Command{
 	Summary: "Returns the keys of the time series whose labels match. Unlike in Redis, the user must be allowed to read them all.",
 })
 
+var declQueryLabels = func() command.Command {
+	c := declareQuery(parseQueryLabels, spec.Command{
+		Name: "TS.QUERYLABELS", Syntax: "<LABELS | VALUES label> [FILTER " + filterSyntax + "]", Arity: -2, Since: "8.10.0",
+		Cost:    candidatesCost + ", or without a filter the number of all labels",
+		Summary: "Returns the names of the labels, or the values of one label, in the time series that match and that the user may read.",
+	})
+	c.From, c.Query.Authorize = feature.Series810, nil
+	return c
+}()
+
 var declMGet = declareQuery(parseMGet, spec.Command{
 	Name: "TS.MGET", Syntax: "[LATEST]" + withLabelsSyntax + " FILTER " + filterSyntax, Since: "1.0.0", Cost: candidatesCost,
 	Summary: "Returns the newest sample of each time series whose labels match.",
@@ -35,7 +46,7 @@ var (
 func declareMRange(name, since string, reverse bool) command.Command {
 	parse := func(v *keyspace.View, args command.Args) (*query, error) { return parseMRange(v, args, reverse) }
 	return declareQuery(parse, spec.Command{
-		Name: name, Syntax: rangeSyntax + withLabelsSyntax + aggregationSyntax + " FILTER " + filterSyntax + " [GROUPBY label REDUCE reducer]",
+		Name: name, Syntax: rangeSyntax + withLabelsSyntax + aggregationSyntax + " FILTER " + filterSyntax + " [GROUPBY label REDUCE reducer] [EXCLUDEEMPTY]",
 		Arity: -4, Since: since, Cost: candidatesCost + ", plus the samples and empty buckets in their ranges",
 		Summary: "Returns a range of each time series whose labels match, " + orderName(reverse) + ", and can combine those that share a label.",
 	})
@@ -109,6 +120,9 @@ func (parse queryParser) visits(_ *command.Command, v *keyspace.View, args comma
 	if err != nil {
 		return 1
 	}
+	if q.filter == nil {
+		return v.CountLabels() * seriesVisits
+	}
 	_, candidates := q.filter.narrowest(v)
 	visits := candidates * (seriesVisits + len(q.filter))
 	if q.form != ranges || visits >= command.LongRead {
@@ -128,6 +142,30 @@ func parseQueryIndex(v *keyspace.View, args command.Args) (q *query, err error) 
 	return q, err
 }
 
+func parseQueryLabels(v *keyspace.View, args command.Args) (q *query, err error) {
+	rest := args[2:]
+	switch {
+	case command.Is(args[1], "LABELS"):
+		q = &query{form: labelNames}
+	case !command.Is(args[1], "VALUES"):
+		return nil, errSubtype
+	case len(rest) == 0:
+		return nil, wrongArity(args)
+	default:
+		q, rest = &query{form: labelValues, label: rest[0]}, rest[1:]
+	}
+	switch {
+	case len(rest) == 0:
+	case !command.Is(rest[0], "FILTER"):
+		err = errNotFilter
+	case len(rest) == 1:
+		err = errNoExpressions
+	default:
+		q.filter, err = parseFilter(v, rest[1:])
+	}
+	return q, err
+}
+
 func parseMGet(v *keyspace.View, args command.Args) (q *query, err error) {
 	q = &query{form: newestSamples, rangeOptions: rangeOptions{latest: option(args, "LATEST") > 0}}
 	at := option(args, "FILTER")
@@ -142,6 +180,9 @@ func parseMGet(v *keyspace.View, args command.Args) (q *query, err error) {
 
 func parseMRange(v *keyspace.View, args command.Args, reverse bool) (q *query, err error) {
 	q = &query{form: ranges}
+	if v.ClusterVersion >= feature.Series810 {
+		args, q.excludeEmpty = cutExcludeEmpty(args)
+	}
 	if q.rangeOptions, err = parseRange(v, args, 1); err != nil {
 		return nil, err
 	}
@@ -162,10 +203,30 @@ func parseMRange(v *keyspace.View, args command.Args, reverse bool) (q *query, e
 		return nil, errEmptyFilter
 	}
 	if q.filter, err = parseFilter(v, args[at+1:end]); err == nil && end < len(args) {
+		if q.excludeEmpty {
+			return nil, errGroupEmpty
+		}
 		err = q.parseGroups(args, end)
 	}
 	return q, err
 }
+
+// cutExcludeEmpty returns args without EXCLUDEEMPTY, which may stand before or after the filters, unless it is the label
+// of GROUPBY.
+func cutExcludeEmpty(args command.Args) (rest command.Args, found bool) {
+	at := 3 + option(args[3:], "EXCLUDEEMPTY")
+	if at < 3 || command.Is(args[at-1], "GROUPBY") {
+		return args, false
+	}
+	if rest = slices.Clone(args); at < option(args, "FILTER") {
+		rest[at] = endOfLabels
+		return rest, true
+	}
+	return slices.Delete(rest, at, at+1), true
+}
+
+// endOfLabels is a word that ends the list of SELECTED_LABELS, and has no other effect.
+var endOfLabels = []byte("LIMIT")
 
 // maxSelected is Redis's limit on SELECTED_LABELS.
 const maxSelected = 50

@@ -119,14 +119,14 @@ func (c *compaction) add(x *sample, p policy) (int64, error) {
 		if s.append(v, *x); auto {
 			s.clock = clock
 		}
-		c.txn.Changed(c.key)
+		c.changed(c.key)
 		c.appended(*x)
 		return x.Time, nil
 	}
 	if err := s.put(v, *x, p); err != nil {
 		return 0, err
 	}
-	c.txn.Changed(c.key)
+	c.changed(c.key)
 	c.inserted(x.Time)
 	return x.Time, nil
 }

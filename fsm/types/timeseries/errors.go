@@ -5,7 +5,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Errors with the texts of Redis 8.8.
+// Errors with the texts of Redis.
 const (
 	errAbsent     resp.Error = "ERR TSDB: the key does not exist"
 	errExists     resp.Error = "ERR TSDB: key already exists"
@@ -77,6 +77,21 @@ const (
 	errGroupPlace   resp.Error = "ERR TSDB: GROUPBY should always come after filter"
 	errReducer      resp.Error = "ERR TSDB: Invalid reducer type"
 	errGroupKinds   resp.Error = "ERR TSDB: GROUPBY is not allowed when multiple aggregators are specified"
+	errGroupEmpty   resp.Error = "ERR TSDB: EXCLUDEEMPTY is not allowed with GROUPBY"
+
+	errSubtype       resp.Error = "ERR TSDB: unknown subtype, must be one of LABELS|VALUES"
+	errNotFilter     resp.Error = "ERR TSDB: unknown argument, expected FILTER"
+	errNoExpressions resp.Error = "ERR TSDB: FILTER given with no filter expressions"
+
+	errNumKeys   resp.Error = "ERR TSDB: numkeys must be a positive integer"
+	errKindLists resp.Error = "ERR TSDB: the number of AGGREGATION arguments must be equal to numkeys"
+
+	errCursor      resp.Error = "TSDB: invalid timestamp"
+	errBlockTime   resp.Error = "TSDB: BLOCK milliseconds must be a non-negative integer"
+	errMinCount    resp.Error = "TSDB: BLOCK min_count must be a positive integer"
+	errMaxCount    resp.Error = "TSDB: MAX_COUNT must be a positive integer"
+	errCountOrder  resp.Error = "TSDB: BLOCK min_count must be <= MAX_COUNT"
+	errCannotBlock resp.Error = "TSDB: blocking TS.READ (with BLOCK) is not allowed inside MULTI, EVAL, or a deny-blocking context"
 )
 
 // Limits that Redis does not have. The first four bound the header of a series, which is read and sent as a whole.

@@ -55,11 +55,15 @@ func writeSample(w *resp.Writer, row []sample) {
 	w.Array(1 + len(row))
 	w.Int(row[0].Time)
 	for _, x := range row {
-		w.OnlyInProto(3).Double(x.Value)
-		if old := w.OnlyInProto(2); old != nil {
-			var buf [32]byte
-			old.Simple(string(appendValue(buf[:0], x.Value)))
-		}
+		writeValue(w, x.Value)
+	}
+}
+
+func writeValue(w *resp.Writer, f float64) {
+	w.OnlyInProto(3).Double(f)
+	if old := w.OnlyInProto(2); old != nil {
+		var buf [32]byte
+		old.Simple(string(appendValue(buf[:0], f)))
 	}
 }
 

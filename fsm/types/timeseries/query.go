@@ -18,11 +18,13 @@ import (
 // node builds the reply.
 type query struct {
 	form   form
-	filter filter
+	filter filter // nil only if TS.QUERYLABELS has none
 	rangeOptions
 
-	withLabels bool
-	selected   [][]byte
+	label        []byte // whose values TS.QUERYLABELS lists
+	excludeEmpty bool
+	withLabels   bool
+	selected     [][]byte
 
 	groupBy []byte
 	reducer aggregate.Kind // 0 without GROUPBY
@@ -35,7 +37,11 @@ const (
 	keysOnly form = iota
 	newestSamples
 	ranges
+	labelNames
+	labelValues
 )
+
+func (q *query) listsWords() bool { return q.form == labelNames || q.form == labelValues }
 
 // result is one series of a reply. Its key and labels may alias the keyspace.
 type result struct {
@@ -49,6 +55,9 @@ const resultSize = 4 * command.SliceBytes
 
 // collect returns the results of this group, in any order.
 func (q *query) collect(v *keyspace.View) (results []result, err error) {
+	if q.listsWords() {
+		return q.collectWords(v)
+	}
 	r := ranger{rangeOptions: q.rangeOptions, view: v}
 	if q.reducer != 0 { // these options apply to the reduced series
 		r.reverse, r.count = false, math.MaxInt64
@@ -66,11 +75,51 @@ func (q *query) collect(v *keyspace.View) (results []result, err error) {
 		case q.form == ranges:
 			found.rows, err = r.run(key, s)
 		}
-		v.Memory.Reserve(rawSampleSize * min(2*len(found.rows), maxChunkSamples)) // AppendReserved omits short lists
+		if q.excludeEmpty && len(found.rows) == 0 {
+			return err == nil
+		}
+		reserveShortRows(v, found.rows)
 		results = command.AppendReserved(v, results, found, resultSize)
 		return err == nil
 	})
 	return results, cmp.Or(err, command.Prepay(v, 0))
+}
+
+// reserveShortRows reserves the memory that AppendReserved omits for a short list.
+func reserveShortRows(v *keyspace.View, rows []sample) {
+	v.Memory.Reserve(rawSampleSize * min(2*len(rows), maxChunkSamples))
+}
+
+// collectWords returns the distinct names or values of labels, as the keys of results. It skips the series that the user may
+// not read.
+func (q *query) collectWords(v *keyspace.View) (results []result, err error) {
+	const mapEntrySize = 64
+	seen := map[string]bool{}
+	visit := func(key []byte, s *Series) bool {
+		if v.MayRead != nil && !v.MayRead(key) {
+			return true
+		}
+		v.Spend(command.VisitSteps*s.labels.Len() + command.HashSteps(s.labels))
+		for word, value := range s.labels.All {
+			if q.form == labelValues {
+				if !bytes.Equal(word, q.label) {
+					continue
+				}
+				word = value
+			}
+			if !seen[string(word)] && v.Memory.Reserve(mapEntrySize+len(word)) {
+				seen[string(word)] = true
+				results = command.AppendReserved(v, results, result{key: word}, resultSize)
+			}
+		}
+		return !v.Exhausted()
+	}
+	if q.filter != nil {
+		q.filter.each(v, visit)
+	} else {
+		v.EachWithLabels(func(e keyspace.Entry) bool { return visit(e.Key(), seriesOf(e, true)) })
+	}
+	return results, command.Prepay(v, 0)
 }
 
 // groupOf returns the value of the label that GROUPBY names, or nil.
@@ -89,6 +138,9 @@ func (q *query) reply(v *keyspace.View, results []result, w *resp.Writer) error 
 	}
 	slices.SortFunc(results, func(a, b result) int { return bytes.Compare(a.key, b.key) })
 	switch {
+	case q.listsWords():
+		results = slices.CompactFunc(results, func(a, b result) bool { return bytes.Equal(a.key, b.key) }) // several groups have a word
+		fallthrough
 	case q.form == keysOnly:
 		w.Set(len(results))
 		for _, r := range results {

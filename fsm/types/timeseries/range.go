@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/types/timeseries/aggregate"
 	"github.com/raftkv/raftkv/resp"
@@ -31,8 +32,12 @@ func (r *ranger) run(key []byte, s *Series) ([]sample, error) {
 		})
 	} else {
 		b := aggregate.Bucketer{Options: r.Options, From: r.from, To: r.to, Reverse: r.reverse, Output: r}
-		if slices.Contains(r.Kinds, aggregate.TWA) {
-			b.Series = newNeighbors(r.view, s)
+		if b.Legacy = r.view.ClusterVersion < feature.Series810; r.Empty || slices.Contains(r.Kinds, aggregate.TWA) {
+			filters := r.sampleFilter
+			if b.Legacy {
+				filters = sampleFilter{}
+			}
+			b.Series = newNeighbors(r.view, s, filters)
 		}
 		r.each(key, s, func(samples []sample) bool {
 			r.view.Spend(len(samples) * len(r.Kinds) / 4)
@@ -61,12 +66,8 @@ func (r *ranger) each(key []byte, s *Series, fn func([]sample) bool) {
 	if r.reverse && !visit(open) {
 		return
 	}
-	p := r.period
-	if r.times != nil {
-		p = period{max(p.from, r.times[0]), min(p.to, r.times[len(r.times)-1])}
-	}
 	r.reader.use(r.view, s)
-	if r.reader.scan(p, r.reverse, visit); !r.reverse {
+	if r.reader.scan(r.narrow(r.period), r.reverse, visit); !r.reverse {
 		visit(open)
 	}
 }
@@ -78,10 +79,7 @@ func (r *ranger) filter(samples []sample) []sample {
 	}
 	r.selected = r.selected[:0]
 	for _, x := range samples {
-		if r.byValue && !(r.low <= x.Value && x.Value <= r.high) {
-			continue
-		}
-		if _, listed := slices.BinarySearch(r.times, x.Time); listed || r.times == nil {
+		if r.passes(x) {
 			r.selected = append(r.selected, x)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/types/timeseries/aggregate"
 	"github.com/raftkv/raftkv/resp/decimal"
@@ -20,10 +21,31 @@ type rangeOptions struct {
 	aggregate.Options // has no Kinds without AGGREGATION
 
 	latest, reverse bool
-	count           int64   // of rows
-	times           []int64 // sorted; nil selects all
-	byValue         bool
-	low, high       float64
+	count           int64 // of rows
+	sampleFilter
+}
+
+// sampleFilter is FILTER_BY_TS and FILTER_BY_VALUE. The zero value passes all samples.
+type sampleFilter struct {
+	times     []int64 // sorted; nil selects all
+	byValue   bool
+	low, high float64
+}
+
+func (f *sampleFilter) passes(x sample) bool {
+	if f.byValue && !(f.low <= x.Value && x.Value <= f.high) {
+		return false
+	}
+	_, listed := slices.BinarySearch(f.times, x.Time)
+	return listed || f.times == nil
+}
+
+// narrow returns the part of p in which samples can pass.
+func (f *sampleFilter) narrow(p period) period {
+	if f.times != nil {
+		p = period{max(p.from, f.times[0]), min(p.to, f.times[len(f.times)-1])}
+	}
+	return p
 }
 
 // width returns the number of values in a row.
@@ -31,6 +53,9 @@ func (o *rangeOptions) width() int { return max(len(o.Kinds), 1) }
 
 // parseRange parses a call whose range begins at the given position. It checks the options in Redis's order.
 func parseRange(v *keyspace.View, args command.Args, at int) (o rangeOptions, err error) {
+	if at > 1 && v.ClusterVersion >= feature.Series810 { // a key is no option, whatever its name
+		args, at = slices.Concat(args[:1], args[at:]), 1
+	}
 	o = rangeOptions{period: allTime, latest: option(args, "LATEST") > 0}
 	openFrom, openTo := command.Is(args[at], "-"), command.Is(args[at+1], "+")
 	if !openFrom {
@@ -121,25 +146,30 @@ func parseAggregators(args command.Args, at int) (o aggregate.Options, err error
 	if o.Duration, ok = decimal.ParseInt(argument(args, at+2)); !ok {
 		return o, errAggregation
 	}
-	if len(args[at+1]) == 0 {
-		return o, errKind
+	if o.Kinds, err = parseKinds(args[at+1]); err == nil && o.Duration <= 0 {
+		err = errDuration
 	}
-	for name := range bytes.SplitSeq(args[at+1], []byte(",")) {
+	return o, err
+}
+
+// parseKinds parses a list of aggregators with commas between them.
+func parseKinds(list []byte) (kinds []aggregate.Kind, err error) {
+	if len(list) == 0 {
+		return nil, errKind
+	}
+	for name := range bytes.SplitSeq(list, []byte(",")) {
 		kind, ok := aggregate.ParseKind(name)
 		switch {
 		case len(name) == 0:
-			return o, errEmptyKind
-		case len(o.Kinds) == maxKinds:
-			return o, errManyKinds
+			return nil, errEmptyKind
+		case len(kinds) == maxKinds:
+			return nil, errManyKinds
 		case !ok:
-			return o, errKind
+			return nil, errKind
 		}
-		o.Kinds = append(o.Kinds, kind)
+		kinds = append(kinds, kind)
 	}
-	if o.Duration <= 0 {
-		return o, errDuration
-	}
-	return o, nil
+	return kinds, nil
 }
 
 func (o *rangeOptions) parseAlign(args command.Args, openFrom, openTo bool) (err error) {

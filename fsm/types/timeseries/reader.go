@@ -87,9 +87,9 @@ func (r *reader) numberInChunk(p period, reverse bool) (x sample, ok bool) {
 // neighbors implements aggregate.Series.
 type neighbors struct{ before, after side }
 
-func newNeighbors(v *keyspace.View, s *Series) *neighbors {
+func newNeighbors(v *keyspace.View, s *Series, f sampleFilter) *neighbors {
 	r := reader{series: s, view: v}
-	return &neighbors{before: side{reader: r, below: true}, after: side{reader: r}}
+	return &neighbors{before: side{reader: r, filter: f, below: true}, after: side{reader: r, filter: f}}
 }
 
 // Before implements aggregate.Series.
@@ -102,14 +102,15 @@ func (n *neighbors) After(time int64) []sample { return n.after.find(time) }
 // NaNs for each bucket would take quadratic time.
 type side struct {
 	reader
-	below bool
+	filter sampleFilter
+	below  bool
 
 	known bool
 	at    int64
 	found []sample // the result for at
 }
 
-// find returns the nearest two samples from a time on that are not NaN.
+// find returns the nearest two samples from a time on that are not NaN, and pass the filter.
 func (s *side) find(time int64) []sample {
 	var found, farther []sample
 	switch {
@@ -142,13 +143,13 @@ func (s *side) from(time int64) period {
 }
 
 func (s *side) collect(p period) (found []sample) {
-	s.scan(p, s.below, func(samples []sample) bool {
+	s.scan(s.filter.narrow(p), s.below, func(samples []sample) bool {
 		for i := 0; i < len(samples) && len(found) < 2; i++ {
 			x := samples[i]
 			if s.below {
 				x = samples[len(samples)-1-i]
 			}
-			if !math.IsNaN(x.Value) {
+			if !math.IsNaN(x.Value) && s.filter.passes(x) {
 				found = append(found, x)
 			}
 		}

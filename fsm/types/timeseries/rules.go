@@ -319,7 +319,14 @@ func (r *rule) keepTrimmed(samples []sample) {
 
 func (c *compaction) write(r *rule, x sample) {
 	_ = editLinked(c.txn, r.dest).store(&c.txn.View, x, policyLast) // that policy refuses nothing
-	c.txn.Changed(r.dest)
+	c.changed(r.dest)
+}
+
+// changed reports that a series has got a sample, for which TS.READ may be waiting.
+func (c *compaction) changed(key []byte) {
+	if c.txn.Changed(key); c.txn.ClusterVersion >= feature.Series810 {
+		c.txn.Signal(key)
+	}
 }
 
 func (c *compaction) erase(r *rule, p period) {

@@ -24,12 +24,14 @@ func Type() datatype.Type {
 	commands := []command.Command{
 		declCreate, declAlter, declCreateRule, declDeleteRule,
 		declAdd, declMAdd, declIncrBy, declDecrBy, declDel,
-		declGet, declInfo, declRange, declRevRange,
-		declQueryIndex, declMGet, declMRange, declMRevRange,
+		declGet, declInfo, declRange, declRevRange, declNRange, declNRevRange, declRead,
+		declQueryIndex, declQueryLabels, declMGet, declMRange, declMRevRange,
 	}
+	commands = command.Unblocking(func(*command.Command, command.Args) int { return 0 }, commands) // readers take nothing
 	return datatype.Type{
 		Storage: keyspace.Storage{
 			ID: TypeID, Name: moduleName, KeepEmpty: true, Configure: configure,
+			Signals: keyspace.SignalStoresAndRemovals, SignalsFrom: feature.Series810,
 			New:              func(ws *dict.Workspace) keyspace.Collection { return &Series{settings: defaults, ws: ws} },
 			NewLoader:        newLoader,
 			NewArrivalLoader: func(ws *dict.Workspace, _ int64) keyspace.Loader { return newLoader(ws) },

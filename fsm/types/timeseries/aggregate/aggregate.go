@@ -1,4 +1,4 @@
-// Package aggregate reduces samples to one value for each bucket of time, with the results of Redis 8.8. It does not know
+// Package aggregate reduces samples to one value for each bucket of time, with the results of Redis. It does not know
 // how samples are stored.
 //
 // Open buckets are replicated state, so every product is converted with float64, which forbids a fused multiply-add.

@@ -13,7 +13,7 @@ type Options struct {
 	Empty           bool  // report the empty buckets between samples
 }
 
-// Series is the series whose samples a Bucketer receives, without the range's filters.
+// Series is the series whose samples a Bucketer receives, including those outside the range.
 type Series interface {
 	// Before returns the nearest two samples below a time that are not NaN, nearest first. After returns those at or
 	// above it. A result is valid until the next call of the same method.
@@ -34,8 +34,11 @@ type Bucketer struct {
 	Options
 	From, To int64
 	Reverse  bool
-	Series   Series
-	Output   Output
+	// Legacy selects two faults of Redis 8.8. First and Last follow the order of arrival, and only a time-weighted average
+	// has empty buckets at the ends of the range. Series is then needed only for that average.
+	Legacy bool
+	Series Series
+	Output Output
 
 	states   []State // nil before the first sample
 	weighted bool
@@ -73,8 +76,8 @@ func (b *Bucketer) Finish() {
 	}
 	entry, exit := b.edges()
 	if b.states == nil {
-		if b.createStates(); b.weighted && b.From <= b.To {
-			b.fill(entry, b.distance(entry, exit)+1)
+		if b.createStates(); b.From <= b.To {
+			b.fillEdge(entry, b.distance(entry, exit)+1)
 		}
 		return
 	}
@@ -85,9 +88,8 @@ func (b *Bucketer) Finish() {
 			}
 		}
 	}
-	if b.close(); b.weighted {
-		b.fill(b.next(b.start), b.distance(b.start, exit))
-	}
+	b.close()
+	b.fillEdge(b.next(b.start), b.distance(b.start, exit))
 }
 
 func (b *Bucketer) contains(time int64) bool {
@@ -136,18 +138,25 @@ func (b *Bucketer) beyond(time int64, below bool) []Sample {
 func (b *Bucketer) createStates() {
 	b.weighted = slices.Contains(b.Kinds, TWA)
 	for _, k := range b.Kinds {
+		switch {
+		case b.Legacy || !b.Reverse:
+		case k == First:
+			k = Last
+		case k == Last:
+			k = First
+		}
 		b.states = append(b.states, New(k, b.Reverse))
 	}
 }
 
-// begin opens the bucket of the first sample. Only a time-weighted average has values before it.
+// begin opens the bucket of the first sample.
 func (b *Bucketer) begin(first Sample) {
 	b.createStates()
-	if b.open(first); !b.weighted {
+	b.open(first)
+	entry, _ := b.edges()
+	if b.fillEdge(entry, b.distance(entry, b.start)); !b.weighted {
 		return
 	}
-	entry, _ := b.edges()
-	b.fill(entry, b.distance(entry, b.start))
 	if previous := b.beyond(first.Time, !b.Reverse); len(previous) > 0 {
 		for i := range b.states {
 			b.states[i].Precede(previous[0])
@@ -186,13 +195,37 @@ func (b *Bucketer) close() {
 			low, high := b.bounds(b.start)
 			b.emit(b.start, emptyMean(low, high, b.Series.Before(int64(low)), b.Series.After(int64(high))))
 		default:
-			b.emit(b.start, s.EmptyResult())
+			b.emit(b.start, b.emptyResult(i, b.start))
 		}
 		b.states[i].Advance()
 	}
 }
 
-// fill reports n empty buckets, if the options ask for them. A time-weighted average needs samples on both sides.
+// emptyResult returns the value of aggregator i for the empty bucket at start. It is not for a time-weighted average.
+func (b *Bucketer) emptyResult(i int, start int64) float64 {
+	switch kind := b.Kinds[i]; {
+	case b.Legacy, kind != First && kind != Last:
+		return b.states[i].EmptyResult()
+	case kind == Last:
+		if before := b.Series.Before(start); len(before) > 0 {
+			return before[0].Value
+		}
+	}
+	return math.NaN()
+}
+
+// fillEdge is fill for the buckets at an end of the range. It reports none before the first sample of the series, or after
+// the last.
+func (b *Bucketer) fillEdge(start int64, n uint64) {
+	if !b.Empty || n == 0 || b.stopped || b.Legacy && !b.weighted {
+		return
+	}
+	if at := max(start, b.From); b.Legacy || len(b.Series.Before(at)) > 0 && len(b.Series.After(at)) > 0 {
+		b.fill(start, n)
+	}
+}
+
+// fill reports n empty buckets, if the options ask for them.
 func (b *Bucketer) fill(start int64, n uint64) {
 	if !b.Empty || n == 0 || b.stopped {
 		return
@@ -200,7 +233,7 @@ func (b *Bucketer) fill(start int64, n uint64) {
 	var before, after []Sample
 	if b.weighted {
 		at := max(start, b.From)
-		if before, after = b.Series.Before(at), b.Series.After(at); len(before) == 0 || len(after) == 0 {
+		if before, after = b.Series.Before(at), b.Series.After(at); b.Legacy && (len(before) == 0 || len(after) == 0) {
 			return
 		}
 	}
@@ -210,7 +243,7 @@ func (b *Bucketer) fill(start int64, n uint64) {
 				low, high := b.bounds(start)
 				b.emit(start, emptyMean(low, high, before, after))
 			} else {
-				b.emit(start, s.EmptyResult())
+				b.emit(start, b.emptyResult(i, start))
 			}
 		}
 	}

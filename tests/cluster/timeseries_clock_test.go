@@ -1,0 +1,64 @@
+//go:build integration
+
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
+)
+
+// A client sends a sample every 20 ms without waiting, with 80 ms between the nodes.
+func TestSamplesWithoutATimeAreAllKept(t *testing.T) {
+	t.Parallel()
+	var nodes []*proc.Node
+	for i := range 3 {
+		n := proc.NewNode(t, fmt.Sprint("node", i+1), "--network", "wan", "--follower-mode", "forward")
+		n.Flags = append(n.Flags, "--raft-advertise", startDelayProxy(t, n.Raft, 80*time.Millisecond).ln.Addr().String())
+		nodes = append(nodes, n)
+	}
+	c := proc.StartClusterOf(t, nodes...)
+	leader, follower := c.Leader(), c.Follower()
+	for _, tt := range []struct {
+		name, policy string
+		at           *proc.Node
+		midway       func()
+	}{
+		{"at the leader", "BLOCK", leader, func() {}},
+		{"at the leader, with LAST", "LAST", leader, func() {}},
+		{"at a follower", "BLOCK", follower, func() {}},
+		{"across a failover", "BLOCK", follower, leader.Kill},
+	} {
+		const samples = 100
+		tt.at.MustDo("TS.CREATE", tt.name, "DUPLICATE_POLICY", tt.policy)
+		conn, ticker := respclient.Open(t, tt.at.RESP, proc.Timeout), time.NewTicker(20*time.Millisecond)
+		for i := range samples {
+			if <-ticker.C; i == samples/2 {
+				tt.midway()
+			}
+			proc.Must(t, conn.Send(respclient.Encode("TS.ADD", tt.name, "*", fmt.Sprint(i))))
+		}
+		ticker.Stop()
+		acknowledged := 0
+		for range samples {
+			if reply, err := conn.Receive(); err == nil && reply.Err() == nil {
+				acknowledged++
+			}
+		}
+		stored, err := tt.at.Client().TSRange(context.Background(), tt.name, 0, 1<<60).Result()
+		proc.Must(t, err)
+		if t.Logf("%s: %d acknowledged, %d stored", tt.name, acknowledged, len(stored)); acknowledged != samples || len(stored) != samples {
+			t.Errorf("%s: want %d samples", tt.name, samples)
+			continue
+		}
+		for i, s := range stored {
+			if s.Value != float64(i) {
+				t.Fatalf("%s: sample %d has the value %v", tt.name, i, s.Value)
+			}
+		}
+	}
+}
