@@ -23,6 +23,7 @@ func TestRangesFollowTheManual(t *testing.T) {
 		{"TS.RANGE gap 0 29 AGGREGATION sum 10 EMPTY", "*2 *2 :10 +1 *2 :20 +0"},
 		{"TS.RANGE gap - + FILTER_BY_VALUE 1 1 AGGREGATION twa 10 EMPTY", "*1 *2 :10 +1"},
 		{"TS.REVRANGE nan - + AGGREGATION last 10 EMPTY", "*3 *2 :20 +7 *2 :10 +5 *2 :0 +5"},
+		{"TS.RANGE nan 10 19 AGGREGATION last,countnan 10", "*1 *3 :10 +5 +1"},
 		{"TS.RANGE count - +", "*1 *2 :1 +1"},
 	} {
 		r.want(tt.call, r.reads(tt.call), tt.want)
@@ -110,4 +111,9 @@ func TestLabelsOfAllSeries(t *testing.T) {
 	r.now += 10
 	r.want("the names", r.do("TS.QUERYLABELS LABELS"), "*3 $1 x $1 y $1 z")
 	r.want("the values", r.do("TS.QUERYLABELS VALUES x"), "*2 $1 1 $1 2")
+	for i := range 3000 {
+		r.do(fmt.Sprint("TS.CREATE many:", i, " LABELS n ", i%1000))
+	}
+	count, _, _ := strings.Cut(r.do("TS.QUERYLABELS VALUES n"), " ")
+	r.want("many values", count, "*1000")
 }

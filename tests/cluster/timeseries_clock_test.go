@@ -62,3 +62,15 @@ func TestSamplesWithoutATimeAreAllKept(t *testing.T) {
 		}
 	}
 }
+
+func TestBlockedReadReturnsItsSamplesAtTheTimeout(t *testing.T) {
+	t.Parallel()
+	c := proc.StartCluster(t, 3, "--follower-mode", "forward")
+	c.Leader().MustDo("TS.ADD", "k", 10, 1)
+	const sample = "*1\r\n*2\r\n:10\r\n+1\r\n"
+	for _, n := range c.Nodes {
+		conn := respclient.Open(t, n.RESP, proc.Timeout)
+		proc.Must(t, conn.RoundTrip("TS.READ k + BLOCK 20 2\r\nTS.READ k $ BLOCK 20 1\r\nTS.READ absent - BLOCK 20 1\r\n", sample+"*0\r\n*0\r\n"))
+		proc.Must(t, conn.RoundTrip("SET s v\r\nTS.READ k - BLOCK 20 2\r\nTS.READ k - BLOCK 20 1\r\nDEL s\r\n", "+OK\r\n"+sample+sample+":1\r\n"))
+	}
+}

@@ -93,8 +93,6 @@ func reserveShortRows(v *keyspace.View, rows []sample) {
 // collectWords returns the distinct names or values of labels, as the keys of results. It skips the series that the user may
 // not read.
 func (q *query) collectWords(v *keyspace.View) (results []result, err error) {
-	const mapEntrySize = 64
-	seen := map[string]bool{}
 	visit := func(key []byte, s *Series) bool {
 		if v.MayRead != nil && !v.MayRead(key) {
 			return true
@@ -107,10 +105,7 @@ func (q *query) collectWords(v *keyspace.View) (results []result, err error) {
 				}
 				word = value
 			}
-			if !seen[string(word)] && v.Memory.Reserve(mapEntrySize+len(word)) {
-				seen[string(word)] = true
-				results = command.AppendReserved(v, results, result{key: word}, resultSize)
-			}
+			results = appendWord(v, results, word)
 		}
 		return !v.Exhausted()
 	}
@@ -119,7 +114,32 @@ func (q *query) collectWords(v *keyspace.View) (results []result, err error) {
 	} else {
 		v.EachWithLabels(func(e keyspace.Entry) bool { return visit(e.Key(), seriesOf(e, true)) })
 	}
-	return results, command.Prepay(v, 0)
+	return distinctKeys(v, results), command.Prepay(v, 0)
+}
+
+// appendWord adds a result, and removes the duplicates before the list grows. It drops the word if the memory is refused.
+func appendWord(v *keyspace.View, results []result, word []byte) []result {
+	const minCap = 64
+	if n := cap(results); len(results) == n {
+		if v.Memory.Exceeded() {
+			return results
+		}
+		if results = distinctKeys(v, results); len(results) >= n/2 {
+			if !v.Memory.Reserve((2*n + minCap) * resultSize) {
+				return results
+			}
+			results = append(make([]result, 0, 2*n+minCap), results...)
+			v.Memory.Release(n * resultSize)
+		}
+	}
+	return append(results, result{key: word})
+}
+
+// distinctKeys sorts results, and keeps one for each key.
+func distinctKeys(v *keyspace.View, results []result) []result {
+	v.Spend(command.SortSteps(len(results)))
+	slices.SortFunc(results, func(a, b result) int { return bytes.Compare(a.key, b.key) })
+	return slices.CompactFunc(results, func(a, b result) bool { return bytes.Equal(a.key, b.key) })
 }
 
 // groupOf returns the value of the label that GROUPBY names, or nil.
@@ -139,7 +159,7 @@ func (q *query) reply(v *keyspace.View, results []result, w *resp.Writer) error 
 	slices.SortFunc(results, func(a, b result) int { return bytes.Compare(a.key, b.key) })
 	switch {
 	case q.listsWords():
-		results = slices.CompactFunc(results, func(a, b result) bool { return bytes.Equal(a.key, b.key) }) // several groups have a word
+		results = distinctKeys(v, results) // several groups may have a word
 		fallthrough
 	case q.form == keysOnly:
 		w.Set(len(results))

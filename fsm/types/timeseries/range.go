@@ -32,13 +32,11 @@ func (r *ranger) run(key []byte, s *Series) ([]sample, error) {
 		})
 	} else {
 		b := aggregate.Bucketer{Options: r.Options, From: r.from, To: r.to, Reverse: r.reverse, Output: r}
-		if b.Legacy = r.view.ClusterVersion < feature.Series810; r.Empty || slices.Contains(r.Kinds, aggregate.TWA) {
-			filters := r.sampleFilter
-			if b.Legacy {
-				filters = sampleFilter{}
-			}
-			b.Series = newNeighbors(r.view, s, filters)
+		filters := r.sampleFilter
+		if b.Legacy = r.view.ClusterVersion < feature.Series810; b.Legacy {
+			filters = sampleFilter{}
 		}
+		b.Series = newNeighbors(r.view, s, filters)
 		r.each(key, s, func(samples []sample) bool {
 			r.view.Spend(len(samples) * len(r.Kinds) / 4)
 			return b.Add(samples)

@@ -69,6 +69,9 @@ func parseRange(v *keyspace.View, args command.Args, at int) (o rangeOptions, er
 	}
 	if err == nil {
 		o.Options, err = parseAggregation(args)
+		if err == errKind && v.ClusterVersion >= feature.Series810 && len(args[option(args, "AGGREGATION")+1]) == 0 {
+			err = errEmptyKind
+		}
 	}
 	if err == nil {
 		err = o.parseAlign(args, openFrom, openTo)

@@ -82,7 +82,7 @@ func (c *compaction) correct(r *rule, x sample, removed bool) {
 func (c *compaction) emitCorrections() {
 	for _, fix := range c.corrections {
 		switch x := fix.x; {
-		case x.Time < editLinked(c.txn, fix.dest).retained(allTime).from:
+		case x.Time < peek(&c.txn.View, fix.dest).retained(allTime).from:
 		case fix.removed:
 			c.txn.Effect("TS.DEL", fix.dest, TypeID).Int(x.Time).Int(x.Time)
 		case !math.IsInf(x.Value, 0): // TS.ADD accepts no infinity

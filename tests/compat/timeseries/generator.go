@@ -24,6 +24,8 @@ type generator struct {
 	thorough bool // compare all series after each command
 
 	rules, nan bool
+	// inOrder forbids late samples and TS.DEL. Only then can rules meet NaNs or a retention.
+	inOrder bool
 	// long fills several chunks, and exchanges swaps payloads and files. With either, the servers' chunks differ. So do the
 	// samples that retention leaves behind, which must then stay hidden.
 	long, exchanges bool
@@ -40,7 +42,8 @@ func (g *generator) episode() {
 	g.reset(2 + g.IntN(2))
 	g.rules, g.nan, g.long = g.chance(2), g.chance(3), g.chance(12)
 	g.weightedRules, g.exchanges = g.chance(2), g.chance(2)
-	g.deletes = !g.rules || !g.weightedRules
+	g.inOrder = g.rules && (g.nan || g.chance(3))
+	g.deletes = !g.inOrder && (!g.rules || !g.weightedRules)
 	g.clock, g.step = 1000*g.IntN(3), 1+g.IntN(12)
 	if g.rules {
 		g.clock += 1000
@@ -78,7 +81,7 @@ func (g *generator) changeSettings() {
 		return value
 	}
 	retention := "0"
-	if !g.chunksDiffer() || !g.deletes {
+	if g.allowsRetention() {
 		retention = "200"
 	}
 	set(config.ChunkSize, "4096", "8192")
@@ -98,6 +101,10 @@ func (g *generator) changeSettings() {
 }
 
 func (g *generator) chunksDiffer() bool { return g.long || g.exchanges }
+
+func (g *generator) allowsRetention() bool {
+	return (!g.chunksDiffer() || !g.deletes) && (!g.rules || g.inOrder)
+}
 
 func (g *generator) chance(oneIn int) bool { return g.IntN(oneIn) == 0 }
 
@@ -204,6 +211,10 @@ func boolInt(b bool) int {
 // time returns the time of a sample, which is late now and then.
 func (g *generator) time() string {
 	n := g.IntN(100)
+	if g.inOrder {
+		g.clock++
+		n = max(n, 22)
+	}
 	switch g.late = g.late || n < 22; {
 	case n < 20:
 		return strconv.Itoa(max(g.clock-g.IntN(10*g.step), 0))
@@ -252,7 +263,7 @@ func (g *generator) settings(key string) []string {
 	if key[0] != 'd' {
 		words = append(words, g.maybe(8, "IGNORE", g.pick("0", "5", "20", "-1"), g.pick("0", "2", "10.5", "-1", "x"))...)
 	}
-	if !g.chunksDiffer() || !g.deletes {
+	if g.allowsRetention() {
 		words = append(words, g.maybe(6, "RETENTION", g.pick("0", "50", "200", "1000", "-1", "x"))...)
 	}
 	if g.chance(3) {
@@ -280,6 +291,9 @@ func (g *generator) changeRules() {
 		return
 	}
 	kinds := aggregators[:len(aggregators)-boolInt(!g.weightedRules)]
+	if !g.inOrder { // the module counts numbers as NaNs when it computes a bucket again
+		kinds = slices.DeleteFunc(slices.Clone(kinds), func(kind string) bool { return kind == "countnan" })
+	}
 	words := []string{"TS.CREATERULE", from, to, "AGGREGATION", g.pick(kinds...), g.duration()}
 	switch g.IntN(30) {
 	case 0:
@@ -344,6 +358,12 @@ func (g *generator) rangeOptions(several bool) (bounds, options []string) {
 		kinds = append(kinds, g.pick(aggregators...))
 	}
 	empty := g.maybe(3, "EMPTY")
+	if g.nan && len(kinds) > 1 && slices.Contains(kinds, "last") {
+		kinds = kinds[:1]
+	}
+	if slices.Contains(kinds, "last") && (g.nan || bounds[0] != "-") { // the module can take the wrong sample for an empty bucket
+		empty = nil
+	}
 	weighted := slices.Contains(kinds, "twa")
 	options = g.maybe(5, "COUNT", strconv.Itoa(g.IntN(8)))
 	if !weighted {
@@ -356,7 +376,7 @@ func (g *generator) rangeOptions(several bool) (bounds, options []string) {
 	if weighted && empty != nil {
 		offset = g.maybe(4, "BUCKETTIMESTAMP", "start")
 	}
-	if !weighted || empty == nil || from > 200 && bounds[0] != "-" {
+	if empty == nil || from > 200 && bounds[0] != "-" {
 		options = append(options, g.maybe(4, "ALIGN", g.pick("start", "-", "end", "+", strconv.Itoa(g.IntN(2000))))...)
 	}
 	return bounds, slices.Concat(options, []string{"AGGREGATION", strings.Join(kinds, ","), g.duration()}, offset, empty)

@@ -1,4 +1,4 @@
-// Command timeseries sends random TS commands to a Machine and to Redis 8.8 with the RedisTimeSeries module, which the
+// Command timeseries sends random TS commands to a Machine and to Redis 8.8 with RedisTimeSeries 8.10, which the
 // project does not install. It exits with 1 if a reply differs.
 //
 //	go run ./tests/compat/timeseries -module /path/to/redistimeseries.so

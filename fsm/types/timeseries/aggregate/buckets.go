@@ -35,7 +35,7 @@ type Bucketer struct {
 	From, To int64
 	Reverse  bool
 	// Legacy selects two faults of Redis 8.8. First and Last follow the order of arrival, and only a time-weighted average
-	// has empty buckets at the ends of the range. Series is then needed only for that average.
+	// has empty buckets at the ends of the range.
 	Legacy bool
 	Series Series
 	Output Output
