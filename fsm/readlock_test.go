@@ -11,6 +11,7 @@ import (
 	"weak"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/internal/machine/luahost"
 	"github.com/raftkv/raftkv/fsm/internal/machine/readlock"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
@@ -180,6 +181,7 @@ func TestOvertakenRandomReads(t *testing.T) {
 			var replies [2]string
 			for i, entries := range []int{0, 8} {
 				r.m.status.seeds.Store(0)
+				r.m.unlogged = luahost.Unlogged{} // the first run's EVAL_RO would help an earlier EVALSHA_RO of the second
 				resume, wait := r.pausedCommands(0, reads)
 				apply(entries)
 				resume()

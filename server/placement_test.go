@@ -301,7 +301,7 @@ func (l *effectLog) take() []string {
 
 func newPlacementRig(t *testing.T, c placementCluster) *placementRig {
 	tunnels := new(pipeTunnels)
-	t.Cleanup(tunnels.work.Wait)
+	t.Cleanup(tunnels.close)
 	other := &placementRig{log: &effectLog{effects: map[string]bool{}}}
 	other.start(t, placementCluster{crossSlot: system.CrossSlotRefuse, steps: wholeMove}, shard.Range{Last: 8191}, tunnels)
 	r := &placementRig{log: &effectLog{effects: map[string]bool{}}}
@@ -519,11 +519,27 @@ func (g loggedGroups) CallWrite(ctx context.Context, group, topic string, reques
 type pipeTunnels struct {
 	serve func(net.Conn)
 	work  sync.WaitGroup
+
+	mu     sync.Mutex
+	closed bool // a router may still be dialing in the background
+}
+
+// close waits for the tunnels to end.
+func (p *pipeTunnels) close() {
+	p.mu.Lock()
+	p.closed = true
+	p.mu.Unlock()
+	p.work.Wait()
 }
 
 func (p *pipeTunnels) Handle(serve func(net.Conn)) { p.serve = serve }
 
 func (p *pipeTunnels) Dial(context.Context, string, shard.Node) (net.Conn, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed {
+		return nil, net.ErrClosed
+	}
 	here, there := net.Pipe()
 	p.work.Go(func() { p.serve(there) })
 	return here, nil
