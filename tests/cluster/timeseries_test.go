@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // The writers send what Telegraf's output redistimeseries sends: go-redis's TS.ADD with labels, one sample at a time.
@@ -126,6 +127,27 @@ func TestQueryLabelsSkipsUnreadableSeries(t *testing.T) {
 			if !strings.Contains(got, user.want) {
 				t.Errorf("%v as %s: got %s, want %s", calls, user.name, got, user.want)
 			}
+		}
+	}
+}
+
+func TestRemovalEndsAReadOnAFollower(t *testing.T) {
+	t.Parallel()
+	c := proc.StartCluster(t, 3, "--follower-mode=forward")
+	follower := c.Follower()
+	conn := respclient.Open(t, follower.RESP, proc.Timeout)
+	for _, removal := range [][]any{{"DEL", "k"}, {"RENAME", "k", "other"}, {"PEXPIRE", "k", 20}, {"FLUSHDB"}, {"FLUSHALL"}} {
+		c.Leader().MustDo("TS.ADD", "k", 1, 1)
+		proc.Must(t, conn.Send("TS.READ k 0 BLOCK 0 5\r\n"))
+		proc.Eventually(t, proc.Timeout, "a blocked client", func() error {
+			if list := fmt.Sprint(follower.MustDo("CLIENT", "LIST")); !strings.Contains(list, "flags=b") {
+				return fmt.Errorf("CLIENT LIST: got %s", list)
+			}
+			return nil
+		})
+		c.Leader().MustDo(removal...)
+		if err := conn.Expect("*0\r\n"); err != nil {
+			t.Fatalf("after %v: %v", removal, err)
 		}
 	}
 }

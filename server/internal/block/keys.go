@@ -41,8 +41,8 @@ type dbKey struct {
 	key string
 }
 
-// Watch ends the wait b with Served when one of the keys changes. It ends b with Aborted if this
-// node loses contact with the leader, since it would then miss changes. The caller must call stop.
+// Watch ends the wait b with Served when one of the keys changes or disappears. It ends b with Aborted if
+// this node loses contact with the leader, since it would then miss changes. The caller must call stop.
 func (kw *KeyWatcher) Watch(b *Wait, keys [][]byte) (stop func()) {
 	watched := make([]dbKey, len(keys))
 	for i, key := range keys {
@@ -96,11 +96,11 @@ func (kw *KeyWatcher) onEvents(events []fsm.Event) {
 	defer kw.mu.Unlock()
 	for i := range events {
 		switch e := &events[i]; e.Kind {
-		case fsm.Changed:
+		case fsm.Changed, fsm.Removed, fsm.Expired:
 			for b := range kw.waiting[dbKey{e.DB, string(e.Key)}] {
 				b.End(Served)
 			}
-		case fsm.Replaced:
+		case fsm.Flushed, fsm.Replaced:
 			kw.endAllLocked(Served)
 		}
 	}
