@@ -60,3 +60,23 @@ func TestRoutedSeries(t *testing.T) {
 	router.MustDo("ACL", "SETUSER", "reader", "on", "nopass", "+@all", "~{g2}*")
 	proc.Must(t, conn.RoundTrip("AUTH reader any\r\nTS.QUERYLABELS VALUES remote\r\n", "+OK\r\n*1\r\n$1\r\n1\r\n"))
 }
+
+func TestUnblockedRoutedReadReturnsItsSamples(t *testing.T) {
+	t.Parallel()
+	router := startRouted(t, 2, 1).Home.Nodes[0]
+	c, conn := resp2Client(t, router), respclient.Open(t, router.RESP, proc.Timeout)
+	id, err := conn.Do("CLIENT ID\r\n")
+	proc.Must(t, err)
+	router.MustDo("TS.ADD", "{g2}a", 10, 1)
+	for _, from := range []string{"0", "+"} {
+		proc.Must(t, conn.Send("TS.READ {g2}a "+from+" BLOCK 0 5\r\n"))
+		proc.Eventually(t, proc.Timeout, "a blocked client", func() error {
+			if n, err := c.ClientUnblock(ctx, id.Int).Result(); n != 1 {
+				return fmt.Errorf("CLIENT UNBLOCK: got %d, %v", n, err)
+			}
+			return nil
+		})
+		proc.Must(t, conn.Expect("*1\r\n*2\r\n:10\r\n+1\r\n"))
+	}
+	proc.Must(t, conn.RoundTrip("EXISTS {g2}a\r\n", ":1\r\n"))
+}

@@ -279,6 +279,9 @@ func (b *Batch) awaitRouted(it *item, call *router.Call) (reply []byte, reason b
 		}()
 		return cancel
 	})
+	if reason == block.TimedOut && errors.Is(err, context.Canceled) && b.cfg.Machine.RunsAtTimeout(it.args) { // CLIENT UNBLOCK
+		reply, err = client.TimeOut(b.Session.Context(), call)
+	}
 	if err == nil {
 		b.syncChanges(call)
 	}

@@ -72,6 +72,14 @@ func (c *Client) Block(ctx context.Context, call *Call, until time.Time) ([]byte
 	return c.Reply(ctx, call)
 }
 
+// TimeOut sends a call that Block has canceled once more, with no time left, and returns the command's own reply to a
+// timeout. The command keeps the position that Block has resolved.
+func (c *Client) TimeOut(ctx context.Context, canceled *Call) ([]byte, error) {
+	r := &canceled.requests[0]
+	call := NewCall(canceled.caller, r.slot, r.args, canceled.writes)
+	return c.Block(ctx, call, time.Now())
+}
+
 // resolve replaces the "$" or "+" of a blocking read by a position, so that the command misses nothing if it has
 // to be sent again.
 func (c *Client) resolve(ctx context.Context, r *request) error {
