@@ -57,6 +57,9 @@ func TestRulesCannotNameNewerCommands(t *testing.T) {
 			if !slices.Contains(known, name) && user.CheckFor(feature.VerbatimRules) == nil {
 				t.Errorf("a rule can name %s at cluster version %d", name, feature.VerbatimRules)
 			}
+			if strings.HasPrefix(decl.Since, "8.10.") && user.CheckFor(feature.Redis810-1) == nil {
+				t.Errorf("a rule can name %s at cluster version %d", name, feature.Redis810-1)
+			}
 			if err := user.CheckFor(feature.Newest); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}

@@ -10,8 +10,8 @@ import (
 
 // minVersions maps a command or subcommand to the lowest cluster version at which ACL rules may name
 // it. A command's entry also covers its subcommands. An entry with a sign covers only denials: older
-// binaries read the grant as a rule for a first argument, which has the same effect. The commands
-// of modules need no entry; see moduleVersion.
+// binaries read the grant as a rule for a first argument, which has the same effect. A command
+// that came with its module needs no entry; see moduleVersion.
 var minVersions = map[string]uint64{
 	"raft.fence": 6, "raft.level": 6, "raft.once": 6, "raft.read": 6, "raft.session": 6, "sentinel": 6,
 	"hgetdel": 7, "hgetex": 7, "hsetex": 7, "raft.backup": 7, "raft.import": 7, "raft.waitexport": 7,
@@ -25,6 +25,7 @@ var minVersions = map[string]uint64{
 	"raft.deldocs": 13, "raft.demote": 13, "raft.promote": 13,
 	"-hotkeys|get": 13, "-hotkeys|help": 13, "-hotkeys|reset": 13, "-hotkeys|start": 13, "-hotkeys|stop": 13,
 	"backup": 15, "blmovem": 15, "himport": 15, "lmovem": 15, "sdiffcard": 15, "sunioncard": 15,
+	"ft.aliaslist": 15, "ts.nrange": 15, "ts.nrevrange": 15, "ts.querylabels": 15, "ts.read": 15,
 }
 
 const needsVersionFormat = "A rule can name this command once all nodes run a version of raftkv that knows cluster version %d: " +
