@@ -67,6 +67,8 @@ func TestSlowlogCountsArgumentsAsRedis810(t *testing.T) {
 func TestSettingsOfRedis810(t *testing.T) {
 	c := newTestServer(t).dial()
 	c.roundTrip("CONFIG SET hash-min-template-entries 4 hash-rdb-load-template-disassembly-threshold 9 backup-sealed-ttl 5\r\n", "+OK\r\n")
+	c.roundTrip("CONFIG SET cluster-bus-port-protected-mode no\r\n", "+OK\r\n")
+	c.expectContains("CONFIG SET cluster-bus-port-protected-mode yes", "raftkv help security")
 	c.expectContains("CONFIG SET preload-file rdb:/x.rdb", "raftkv import")
 	c.expectContains("INFO", "hash_templates:0", "hash_template_keys:0", "used_memory_hash_templates:0")
 	c.expectContains("COMMAND INFO FCALL_RO", "script_runner")

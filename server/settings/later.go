@@ -26,6 +26,7 @@ var laterInert = []*Setting{
 	{Name: "backup-sealed-ttl", Default: "0", Type: number(0, math.MaxInt64), Why: whyBackup},
 	{Name: "backupdirname", Default: "backupdir", Type: text, Why: whyBackup},
 	{Name: "cluster-blacklist-ttl", Default: "60", Type: number(0, math.MaxInt64), Why: whyNoBus},
+	{Name: "cluster-bus-port-protected-mode", Default: "no", Type: yesNo, rejects: allBut("no"), Why: "TLS would not be required: nodes authenticate each other as raftkv help security describes"},
 	{Name: "cluster-compatibility-sample-ratio", Default: "0", Type: number(0, 100), Why: "--cross-slot count counts the commands that use several slots"},
 	{Name: "cluster-config-save-behavior", Default: "sync", Type: oneOf("sync", "best-effort"), Why: whyNoBus},
 	{Name: "cluster-manual-failover-timeout", Default: "5000", Type: number(1, math.MaxInt32), Why: whyNoBus},
