@@ -117,3 +117,29 @@ func TestLabelsOfAllSeries(t *testing.T) {
 	count, _, _ := strings.Cut(r.do("TS.QUERYLABELS VALUES n"), " ")
 	r.want("many values", count, "*1000")
 }
+
+// A shorter retention can leave a whole bucket for the rules to aggregate. No single command may have to do that.
+func TestRulesTakeOverABacklogInParts(t *testing.T) {
+	const samples, rules = 100_000, 20
+	r := newRig(t)
+	r.do("TS.CREATE k DUPLICATE_POLICY LAST")
+	for i := range rules {
+		r.do(fmt.Sprint("TS.CREATE d", i), fmt.Sprintf("TS.CREATERULE k d%d AGGREGATION count 1000000000", i))
+	}
+	r.addSamples("k", samples, func(i int) float64 { return float64(i * i % 1009) })
+	r.do("TS.ALTER k RETENTION 5000")
+	full, n := r.m.Bytes(), samples
+	for ; r.m.Bytes() > full/10 && n < 2*samples; n++ {
+		before := r.m.Bytes()
+		if r.do(fmt.Sprint("TS.ADD k ", 1000*(n+1), " ", n*n%1009)); before-r.m.Bytes() > full/4 {
+			t.Fatalf("one sample has trimmed %d of %d bytes", before-r.m.Bytes(), full)
+		}
+		if r.m.Bytes() < before {
+			r.do(fmt.Sprint("TS.ADD k ", 1000*n, " 0"))
+			r.want("the count", r.reads("TS.GET d0 LATEST"), fmt.Sprint("*2 :0 +", n+1))
+		}
+	}
+	if r.m.Bytes() > full/10 {
+		t.Errorf("%d of %d bytes remain", r.m.Bytes(), full)
+	}
+}

@@ -106,15 +106,21 @@ func (s *Series) append(v *keyspace.View, x sample) {
 	s.count, s.clock.newest = s.count+1, false
 }
 
-// trim drops the chunks that are older than the retention. The rules keep the aggregates of those in a bucket that a late
-// sample can still reach.
+// Limits on the chunks that one trim passes to the rules. Changing them requires a new cluster version.
+const (
+	maxTrimSteps  = 1 << 16
+	minTrimChunks = 2 // more than the one chunk that the caller adds, so that a backlog shrinks
+)
+
+// trim drops the chunks that are older than the retention. If a late sample can still reach a chunk's bucket, the rules
+// first aggregate that chunk. trim leaves a large backlog of such chunks to later calls.
 func (s *Series) trim(v *keyspace.View) {
 	oldest, rules := s.retained(allTime).from, s.rules()
 	horizon := oldest
 	for i := 0; i < len(rules) && v.ClusterVersion >= feature.Series810; i++ {
 		horizon = min(horizon, rules[i].horizon(oldest))
 	}
-	for s.sealed != nil {
+	for chunks, steps := 0, 0; s.sealed != nil && (chunks < minTrimChunks || steps < maxTrimSteps); {
 		switch r, _ := s.locate(0); {
 		case r == nil:
 		case r.Summary.firstEnd >= oldest:
@@ -128,7 +134,9 @@ func (s *Series) trim(v *keyspace.View) {
 			return
 		}
 		if v.Spend(chunkSteps); c.Last >= horizon {
-			v.Spend(c.Count * (1 + len(rules)) / 2)
+			price := c.Count * (1 + len(rules)) / 2
+			v.Spend(price)
+			chunks, steps = chunks+1, steps+price
 			samples := decode(c, make([]sample, c.Count))
 			for i := range rules {
 				rules[i].keepTrimmed(samples)
