@@ -118,9 +118,6 @@ func createIndex(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
 	t.Spend(parseSteps(args))
 	d, err := schema.ParseCreateAt(t.ClusterVersion, args)
 	if err == nil {
-		err = checkNames(t, d.Fields)
-	}
-	if err == nil {
 		err = filter.CheckPaths(d, t.ClusterVersion)
 	}
 	if err == nil {
@@ -135,14 +132,6 @@ func createIndex(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
 		return t.Catalog(), nil
 	}
 	return nil, schema.ErrIndexExists
-}
-
-// checkNames refuses a new field without a name. The parser accepts one, because stored and imported indexes may have it.
-func checkNames(t *keyspace.Txn, added []schema.Field) error {
-	if t.ClusterVersion >= feature.Search810 && !t.Imported && slices.ContainsFunc(added, func(f schema.Field) bool { return f.Name == "" }) {
-		return resp.Error("Field name cannot be empty")
-	}
-	return nil
 }
 
 const errSkipSharded resp.Error = "ERR with several groups, SKIPINITIALSCAN is not supported"
@@ -202,11 +191,7 @@ func redefine(change func(d *schema.Definition, version uint64, args [][]byte) (
 		if command.Is(args[0], "FT.ALTER") && !admitsIndex(t) {
 			return nil, errIndexUnmeasured
 		}
-		known := len(d.Fields)
 		d, err := change(d, t.ClusterVersion, args)
-		if err == nil {
-			err = checkNames(t, d.Fields[known:])
-		}
 		if err == nil && !onlyAddsTerms(t, args) {
 			err = filter.CheckPaths(d, t.ClusterVersion)
 		}
