@@ -20,7 +20,7 @@ type Queries interface {
 	// AskLive is like AskAll, but does not wait for members that are known to be down. Their answer
 	// is ErrMemberDown.
 	AskLive(ctx context.Context, topic string, request []byte) []Answer
-	// AskResponsive is like AskLive, but leaves out this node, and takes a member for down as soon as it
+	// AskResponsive is like AskLive, but leaves out this node, and treats a member as down as soon as it
 	// has missed one poll.
 	AskResponsive(ctx context.Context, topic string, request []byte) []Answer
 }

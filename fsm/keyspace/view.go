@@ -71,11 +71,11 @@ type View struct {
 	expectedProbe *dict.Probe
 }
 
-// Arrival tells when a command, a transaction or a script was sent. It is the same on all replicas.
+// Arrival describes when a command, a transaction or a script reached its node. It is the same on all replicas.
 type Arrival struct {
 	// Time is entry.Caller.Arrived. It comes from the clock of any node, and is 0 if it is unknown.
 	Time int64
-	// Unit is a number that the commands of one transaction or script share, and others almost never do.
+	// Unit identifies the transaction, script or lone command. Two of them almost never have the same number.
 	Unit uint64
 }
 

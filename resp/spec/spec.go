@@ -59,7 +59,7 @@ type Command struct {
 	// ChecksPrefixes marks a data command whose user's permissions must reach the state machine,
 	// which may check them against stored key prefixes, or against the keys that it finds.
 	ChecksPrefixes bool
-	// UsesArrival marks a write whose effect may depend on when it has arrived, so that time must reach the state machine.
+	// UsesArrival marks a write whose effect may depend on its arrival time. The log entry then carries that time.
 	UsesArrival bool
 	// ModuleFrom is the cluster version that introduced the command's module, if it came after the first modules.
 	ModuleFrom uint64

@@ -14,8 +14,8 @@ const maxResolvedBytes = 1 << 20
 // fieldsets is the client's state for HIMPORT. Only the client's own node has it.
 type fieldsets struct {
 	current fieldset.Table
-	// queued is what current will be after the open transaction, or nil if that changes nothing. The transaction's data
-	// commands need it, because they run before its session commands.
+	// queued is current with the changes that the open transaction has queued, or nil if there are none. The transaction's
+	// data commands need it, because they run before its session commands.
 	queued   *fieldset.Table
 	resolved int // see maxResolvedBytes
 	memory   conn.Gauge

@@ -229,8 +229,8 @@ func push(t *keyspace.Txn, args command.Args, mode pushMode, w *resp.Writer) err
 	return nil
 }
 
-// markGrown is command.MarkChanged for a list that has got elements. Storing a new list signals its key. BLMOVEM with
-// EXACTLY also waits for an existing list to grow.
+// markGrown is command.MarkChanged for a list that has gained elements. It also signals an existing list, because BLMOVEM
+// with EXACTLY waits for a length. A new list was signaled when it was stored.
 func markGrown(t *keyspace.Txn, ev command.Event, existed bool) {
 	command.MarkChanged(t, ev)
 	if existed && t.ClusterVersion >= feature.Redis810 {

@@ -32,8 +32,8 @@ type readOptions struct {
 	claims          bool
 	minIdle         int64  // CLAIM in milliseconds
 	count           int64  // bounds the entries from each stream; 0 means no limit
-	maxCount        int64  // bounds those of the whole reply; 0 means no limit
-	maxSize         int64  // the same in bytes
+	maxCount        int64  // bounds the entries of the whole reply; 0 means no limit
+	maxSize         int64  // bounds the bytes of the whole reply; 0 means no limit
 	quota           *quota // what is left of maxCount and maxSize; only the handlers set it
 	block           bool
 	timeout         int64 // BLOCK in milliseconds; 0 blocks forever

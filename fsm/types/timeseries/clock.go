@@ -9,17 +9,17 @@ import (
 
 // Limits on the times for *, in milliseconds. Changing them requires a new cluster version.
 const (
-	maxBackdating = 10_000 // how long before its log entry a sample can be
-	minLead       = 10     // how far a series may run ahead of the clock for a command that has not waited
-	maxLead       = 1000   // and for one that has
+	maxBackdating = 10_000 // how much older than its log entry a sample may be
+	minLead       = 10     // how far a series may run ahead of the clock; the time that the command has waited is added
+	maxLead       = 1000   // caps that sum
 )
 
-// sampleClock holds what a series remembers of the last command to which it gave a new time for *. See DESIGN.md.
+// sampleClock describes the last command that appended a sample with the timestamp *. See DESIGN.md.
 type sampleClock struct {
-	arrived int64  // on the wall clock of some node
+	arrived int64  // when the command arrived, on the wall clock of its node
 	paced   int64  // the sample's time in log time, which no correction of the wall clock moves
-	unit    uint32 // of keyspace.Arrival
-	newest  bool   // no later sample has been added with a time of its own
+	unit    uint32 // the low bits of keyspace.Arrival.Unit
+	newest  bool   // no sample with an explicit timestamp has been appended since
 }
 
 // now returns the time for a *, and the clock that the series has once it stores that sample.

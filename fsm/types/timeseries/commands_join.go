@@ -51,7 +51,7 @@ type join struct {
 type column struct {
 	key   []byte
 	kinds []aggregate.Kind
-	rows  []sample // those that have not been written
+	rows  []sample // the samples that the reply does not have yet
 }
 
 const columnSize = 3 * command.SliceBytes
@@ -165,7 +165,7 @@ func (j *join) collect(v *keyspace.View) (times []int64, err error) {
 	return times[:min(int64(len(times)), j.count)], nil
 }
 
-// write writes the values of the next row if that has the given time, and otherwise NaNs.
+// write writes the column's values at the given time, or NaNs if it has no row there.
 func (c *column) write(w *resp.Writer, time int64) {
 	width := c.width()
 	if len(c.rows) < width || c.rows[0].Time != time {

@@ -37,8 +37,8 @@ var declRead = command.Command{
 
 // tail is a parsed call of TS.READ.
 type tail struct {
-	from uint64 // above all times after a $ on the last possible sample
-	// form is the timestamp if that is + or $, the first byte of a resolved timestamp, or else 0.
+	from uint64 // unsigned, because $ resolves to the newest sample's time plus 1
+	// form is '+', '$', awaitsKey or awaitsSamples. It is 0 for a plain timestamp.
 	form byte
 
 	blocks             bool
@@ -46,7 +46,8 @@ type tail struct {
 	minCount, maxCount int64
 }
 
-// A call that waits has one of these bytes before its timestamp. Such a call returns what there is whenever it runs.
+// Resolve puts one of these bytes before the timestamp. A resolved call returns the samples that it finds, even if they
+// are too few.
 const (
 	awaitsKey     = '?' // the key did not exist
 	awaitsSamples = '>' // the key existed, so its removal ends the wait

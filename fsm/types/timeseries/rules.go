@@ -29,7 +29,8 @@ type history struct {
 	recomputed bool
 }
 
-// exact reports whether rules give the right result where the module does not. An import must reach the state of its source.
+// exact reports whether rules avoid the faults of RedisTimeSeries. An import reproduces those faults, because it must reach
+// the state of its source.
 func exact(v *keyspace.View) bool { return v.ClusterVersion >= feature.Series810 && !v.Imported }
 
 const notStarted = -1
@@ -239,12 +240,12 @@ func (c *compaction) rewrite(r *rule, b period) bool {
 // computed is the result of reading a bucket.
 type computed struct {
 	aggregate.State
-	found   bool // it has samples, which the aggregator need not accept
+	found   bool // the bucket has samples, even if the aggregator skips them all
 	differs bool // the module may get another result
 }
 
-// compute aggregates the samples of a bucket up to a time. Unless the rules are exact, it does as the module does: it omits
-// the samples that are older than the retention, and does not skip NaNs, although appended does.
+// compute aggregates the samples of a bucket up to a time. If exact is false, it follows RedisTimeSeries: it omits the
+// samples that are older than the retention, and includes NaNs.
 func (c *compaction) compute(r *rule, b period, upTo int64) (got computed) {
 	isExact, kind := exact(&c.txn.View), r.open.Kind
 	in := reader{series: c.source, view: &c.txn.View, expired: isExact}
@@ -322,7 +323,7 @@ func (c *compaction) write(r *rule, x sample) {
 	c.changed(r.dest)
 }
 
-// changed reports that a series has got a sample, for which TS.READ may be waiting.
+// changed marks a series as changed by a new sample, and signals any blocked TS.READ.
 func (c *compaction) changed(key []byte) {
 	if c.txn.Changed(key); c.txn.ClusterVersion >= feature.Series810 {
 		c.txn.Signal(key)

@@ -148,8 +148,8 @@ func (c collectParser) parseRange() {
 	c.offset, c.limit = int(min(offset, math.MaxInt32)), int(min(limit, math.MaxInt32))
 }
 
-// completeCollections checks the COLLECT reducers of g, and gives those with FIELDS * the first columns of g's input. The
-// others were loaded only for reducers, so as in Redis they count only after LOAD *.
+// completeCollections checks the COLLECT reducers of g, and expands FIELDS * to the given number of input columns. Later
+// columns were loaded only for reducers. As in Redis, FIELDS * includes them only after LOAD *.
 func (p *parser) completeCollections(g *grouping, columns int) {
 	if !slices.ContainsFunc(g.reducers, func(r reducer) bool { return r.kind == collect }) {
 		return
