@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
+	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/tests/support/cputime"
 )
 
@@ -141,5 +142,18 @@ func TestRulesTakeOverABacklogInParts(t *testing.T) {
 	}
 	if r.m.Bytes() > full/10 {
 		t.Errorf("%d of %d bytes remain", r.m.Bytes(), full)
+	}
+}
+
+// The nearest sample that passes a filter may be anywhere in the series.
+func TestFilteredNeighborsMakeALongRead(t *testing.T) {
+	r := newRig(t)
+	r.do("TS.CREATE k")
+	r.addSamples("k", 50_000, func(int) float64 { return 1 })
+	for options, want := range map[string]bool{"last 10 EMPTY": true, "sum 10 EMPTY": true, "twa 10": true, "sum 10": false} {
+		line := "TS.RANGE k 49000000 49000100 FILTER_BY_VALUE 5 6 AGGREGATION " + options
+		if got := r.m.IsLongRead(&entry.Proposal{Commands: writes(line)}); got != want {
+			t.Errorf("%s: long is %v, want %v", line, got, want)
+		}
 	}
 }

@@ -123,6 +123,9 @@ func writeRows(w *resp.Writer, rows []sample, width int) {
 func (o *rangeOptions) visits(s *Series) int {
 	const decodedPerVisit = 8
 	samples := s.samplesIn(o.period)
+	if o.byValue && (o.Empty || slices.Contains(o.Kinds, aggregate.TWA)) { // the neighbors that pass the filter may be anywhere
+		samples = s.count
+	}
 	switch {
 	case o.Empty:
 		return samples + int(min(max(min(o.to, s.head.Last)-o.from, 0)/o.Duration, maxEmptyValues))
