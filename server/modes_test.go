@@ -151,6 +151,7 @@ func TestFollowerListenerModes(t *testing.T) {
 	c.expectContains("INFO", "redis_mode:cluster", "cluster_enabled:1", "role:slave", "master_port:6372")
 	c.expectContains("HELLO", "mode cluster role replica")
 	c.expectContains("CONFIG GET cluster-enabled", "yes")
+	c.roundTrip(inline("CONFIG GET slaveof"), "*2\r\n$7\r\nslaveof\r\n$13\r\n10.0.0.1 6372\r\n")
 	c.expectContains("GET foo", "-MOVED 12182 10.0.0.1:6372")
 
 	c = s.dial(forwardPort)
@@ -158,6 +159,7 @@ func TestFollowerListenerModes(t *testing.T) {
 	c.expectContains("HELLO", "mode standalone role master")
 	c.expectContains("ROLE", "master")
 	c.expectContains("CONFIG GET cluster-enabled", "no")
+	c.roundTrip(inline("CONFIG GET replicaof"), "*2\r\n$9\r\nreplicaof\r\n$0\r\n\r\n")
 	for _, line := range []string{"CLUSTER SLOTS", "CLUSTER INFO", "CLUSTER HELP", "CLUSTER MEET a 1", "ASKING"} {
 		c.roundTrip(inline(line), "-ERR This instance has cluster support disabled\r\n")
 	}

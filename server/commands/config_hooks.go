@@ -50,6 +50,7 @@ var settingHooks = map[string]settingHook{
 	"maxmemory-clients":     {changed: func(s caller) { s.shared.LimitClients() }},
 	"min-replicas-to-write": {check: checkMinReplicas},
 	"repl-backlog-size":     {changed: func(s caller) { s.srv.Exports.SetBacklog(s.shared.Settings.Backlog.Load()) }},
+	"replicaof":             {get: getReplicaOf},
 	"requirepass":           {get: getPassword, replicate: setPassword},
 	"timeout":               {changed: recheckIdleClients},
 	"tls-auth-clients":      {get: func(s caller) string { return s.tls().AuthClients }},

@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"strconv"
+
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/session"
@@ -32,6 +34,16 @@ func cmdReplicaOf(s caller, args [][]byte, w *resp.Writer) error {
 	}
 	w.OK()
 	return nil
+}
+
+// getReplicaOf returns the leader's host and port if ROLE reports this node as its replica.
+func getReplicaOf(s caller) string {
+	leader, self, known := s.shared.Replicator.Leader()
+	if self || !known || s.PosesAsMaster() {
+		return ""
+	}
+	host, port := s.Endpoint(leader)
+	return host + " " + strconv.Itoa(port)
 }
 
 func declFailover() command {
