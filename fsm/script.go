@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"math"
 	"slices"
 
@@ -33,6 +34,48 @@ func (m *Machine) MayPublish(decl *spec.Command, args [][]byte) bool {
 		return scripts.Libraries.Function(ref).MayPublish()
 	}
 	return script.MentionsPublish(ref)
+}
+
+// maxCountedArgs is how many of a script's keys and arguments ScriptChannels considers.
+const maxCountedArgs = 32
+
+// ScriptChannels returns the distinct names that the scripts of ps are likely to publish to: the first keys and arguments
+// of each script that may publish. It never blocks.
+func (m *Machine) ScriptChannels(ps []entry.Proposal) (names [][]byte) {
+	for i := range ps {
+		p := &ps[i]
+		if p.Whole != nil {
+			p = p.Whole
+		}
+		for j := range p.Commands {
+			if cmd := &p.Commands[j]; !p.System && !cmd.Read {
+				names = m.appendChannels(names, cmd.Args)
+			}
+		}
+	}
+	slices.SortFunc(names, bytes.Compare)
+	return slices.CompactFunc(names, bytes.Equal)
+}
+
+func (m *Machine) appendChannels(names, args [][]byte) [][]byte {
+	const first = 3 // after the command's name, the script and the number of keys
+	if len(args) <= first {
+		return names
+	}
+	decl, err := m.Lookup(args)
+	if err != nil || decl.Runs == spec.NoScriptRef {
+		return names
+	}
+	_, skip := decl.Bare()
+	if len(args) <= skip+first || !m.MayPublish(decl, args) {
+		return names
+	}
+	for _, arg := range args[skip+first : min(len(args), skip+first+maxCountedArgs)] {
+		if len(arg) <= entry.MaxCountedName {
+			names = append(names, arg)
+		}
+	}
+	return names
 }
 
 // runScript runs a scripting command in a log entry.
@@ -92,7 +135,7 @@ func (a *applier) callScript(c *dispatch.Command, db int, cmd *entry.Command, w 
 	}
 	in := luahost.Entry{
 		Writer: a, Keys: m.keys, Budget: &a.budget, Unit: &a.unit, Pressure: &m.pressure, Progress: &a.progress, Index: a.at.Index,
-		Subscribers: a.batch.MayHaveSubscribers(), Imported: a.step != nil, Locked: a.lockedByImport(), Repeatable: a.changesCommon(c),
+		Batch: a.batch, Imported: a.step != nil, Locked: a.lockedByImport(), Repeatable: a.changesCommon(c),
 		Spiller: m.spiller,
 	}
 	in.LowerLimits(&call.Limits, a.system)

@@ -32,6 +32,11 @@ func (s *Server) Deliver(ms []api.Message) { s.shared.Deliver(ms) }
 // HasSubscribers reports whether a published message could reach a client of this node.
 func (s *Server) HasSubscribers() bool { return s.shared.PubSub.Listening() || s.shared.HasFollowers() }
 
+// Receivers returns the number of this node's subscriptions that match a channel.
+func (s *Server) Receivers(shard bool, channel []byte) int {
+	return s.shared.PubSub.Receivers(shard, channel)
+}
+
 // HandOverFeeds asks the other groups to get this group's notifications and shard messages from another node, and waits
 // until they do. Call it before Shutdown, so that their subscribers miss nothing.
 func (s *Server) HandOverFeeds(ctx context.Context) { s.shared.HandOverFeeds(ctx) }

@@ -48,6 +48,8 @@ type Subscribers interface {
 	Deliver(ms []Message)
 	// HasSubscribers reports whether a published message could reach a client through this node.
 	HasSubscribers() bool
+	// Receivers returns the number of this node's subscriptions that match a channel.
+	Receivers(shard bool, channel []byte) int
 	// WatchSubscriptions reports the node's subscriptions to w, and then every change to them, until stop is called.
 	WatchSubscriptions(w SubscriptionWatcher) (stop func())
 	// MessageQueueLimit returns the bytes that the subscriptions of one queue share; see interest.Limit.

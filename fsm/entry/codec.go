@@ -15,7 +15,7 @@ import (
 //
 //	version          cluster version
 //	flags            wall offset (v4); steps, maxmemory, evicts (v8); subscribers (v9); capacity (v11);
-//	                 overlaps (v13); cold capacity (v14); thaw, overdrawn (v15)
+//	                 overlaps (v13); cold capacity (v14); thaw, overdrawn, receivers (v15)
 //	id               8 bytes, little-endian
 //	now              signed
 //	wall offset      signed, if flagged
@@ -24,6 +24,7 @@ import (
 //	capacity         signed, if flagged
 //	cold capacity    signed, if flagged
 //	thaw             signed, if flagged
+//	receivers        if flagged: count, then a hash in 8 bytes and two numbers for each
 //	proposal count, then for each proposal:
 //	  flags          atomic, system, database, watches, several databases;
 //	                 waits, parked, callers (v5); ticket (v6); chain (v15)
@@ -54,6 +55,7 @@ const (
 	flagThaw
 	flagOverdrawn
 	flagDefinitions
+	flagReceivers
 )
 
 // Caller flags.
@@ -121,6 +123,9 @@ func Append(dst []byte, b *Batch) []byte {
 	if flags&flagDefinitions != 0 {
 		dst = binary.AppendVarint(dst, b.Budget.Definitions)
 	}
+	if flags&flagReceivers != 0 {
+		dst = appendReceivers(dst, b.Receivers)
+	}
 	count := 0
 	for i := range b.Proposals {
 		if b.Proposals[i].inLog(b.Version) {
@@ -154,6 +159,7 @@ func (b *Batch) flags() (flags uint64) {
 	flags |= flagIf(b.Budget.Cold != 0 && b.Version >= feature.ColdValues, flagCold)
 	flags |= flagIf(b.ThawLimit() != 0, flagThaw) | flagIf(b.Overdrawn(), flagOverdrawn)
 	flags |= flagIf(b.Budget.Definitions != 0 && b.Version >= feature.ReservedMemory, flagDefinitions)
+	flags |= flagIf(b.hasReceivers(), flagReceivers)
 	flags |= flagIf(b.Budget.Overlaps && b.Version >= feature.Overlap, flagOverlaps)
 	return flags | flagIf(b.Subscribers && b.Version >= feature.ScriptPublish, flagSubscribers)
 }
@@ -176,8 +182,8 @@ func flagIf(cond bool, flag uint64) uint64 {
 	return 0
 }
 
-// HeadSize is an upper bound on the encoded size of a batch without its proposals.
-const HeadSize = 10*binary.MaxVarintLen64 + 8
+// HeadSize is an upper bound on the encoded size of a batch without its proposals and receivers.
+const HeadSize = 11*binary.MaxVarintLen64 + 8
 
 // Size returns an upper bound on the encoded size of p.
 func (p *Proposal) Size() int {
@@ -390,7 +396,8 @@ func (d *decoder) batch(ps []Proposal) Batch {
 		flagIf(version >= feature.Budgets, flagSteps|flagMaxMemory|flagEvicts) |
 		flagIf(version >= feature.ScriptPublish, flagSubscribers) | flagIf(version >= feature.Capacity, flagCapacity) |
 		flagIf(version >= feature.Overlap, flagOverlaps) | flagIf(version >= feature.ColdValues, flagCold) |
-		flagIf(version >= feature.ReservedMemory, flagThaw|flagOverdrawn|flagDefinitions)
+		flagIf(version >= feature.ReservedMemory, flagThaw|flagOverdrawn|flagDefinitions) |
+		flagIf(version >= feature.Fixes810, flagReceivers)
 	d.proposalFlags = baseProposalFlags | flagIf(version >= feature.Blocking, flagWaits|flagParked|flagCallers) |
 		flagIf(version >= feature.Forwarding, flagTicket) | flagIf(version >= feature.Chains, flagChain)
 	d.callerFlags = baseCallerFlags | flagIf(version >= feature.Dedup, flagUser) | flagIf(version >= feature.Origins, flagOrigin) |
@@ -401,6 +408,9 @@ func (d *decoder) batch(ps []Proposal) Batch {
 		b.WallOffset = d.Varint()
 	}
 	b.Budget = d.budget(flags)
+	if flags&flagReceivers != 0 {
+		b.Receivers = d.receivers()
+	}
 	n := d.Count()
 	if d.Err() != nil || n == 0 {
 		return b

@@ -262,7 +262,7 @@ func TestDecodeRefuses(t *testing.T) {
 		{"empty", nil, ErrCorrupt},
 		{"version 0", change(0, 0), ErrVersion},
 		{"a newer version", change(0, feature.Newest+1), ErrVersion},
-		{"unknown batch flag", slices.Replace(slices.Clone(good), 1, 2, binary.AppendUvarint(nil, flagDefinitions<<1)...), ErrVersion},
+		{"unknown batch flag", slices.Replace(slices.Clone(good), 1, 2, binary.AppendUvarint(nil, flagReceivers<<1)...), ErrVersion},
 		{"a batch flag that came later", append([]byte{feature.WallClock - 1}, change(1, flagWallOffset)[1:]...), ErrVersion},
 		{"unknown proposal flag", slices.Concat(good[:headLen+1], binary.AppendUvarint(nil, flagChain<<1), good[headLen+2:]), ErrVersion},
 		{"a proposal flag that came later", append([]byte{feature.Blocking - 1}, change(headLen+1, flagWaits)[1:]...), ErrVersion},

@@ -24,9 +24,12 @@ type Batch struct {
 	// WallOffset is the leader's wall-clock time minus Now, in milliseconds. It is not encoded
 	// below feature.WallClock.
 	WallOffset int64
-	// Subscribers is set unless the leader knew that no node had a pub/sub subscriber. It decides
-	// the reply to PUBLISH in a script. It is not encoded below feature.ScriptPublish.
+	// Subscribers is set unless the leader knew that no node had a pub/sub subscriber. It is not encoded
+	// below feature.ScriptPublish.
 	Subscribers bool
+	// Receivers has the channels that the entry's scripts may publish to, sorted by hash; see ReceiversOf. It is not
+	// encoded below feature.Fixes810.
+	Receivers []Receivers
 	// Budget limits the cost of applying the entry.
 	Budget    Limits
 	Proposals []Proposal

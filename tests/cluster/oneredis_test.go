@@ -33,6 +33,27 @@ func subscribe(t *testing.T, n *proc.Node, channel string) *redis.PubSub {
 	return sub
 }
 
+// Redisson's JCache waits for an answer from each receiver that a script's PUBLISH reports.
+func TestScriptCountsReceivers(t *testing.T) {
+	t.Parallel()
+	c := forwarding(t)
+	const byKey, byArgument = "return redis.call('PUBLISH', KEYS[1], 'm')", "return redis.call(ARGV[1], ARGV[2], 'm')"
+	subscribe(t, c.Follower(), "other")
+	wantAtEveryNode(t, c, "0", "EVAL", byKey, 1, "news")
+	for _, n := range c.Nodes {
+		subscribe(t, n, "news")
+	}
+	wantAtEveryNode(t, c, "3", "EVAL", byKey, 1, "news")
+	wantAtEveryNode(t, c, "3", "EVAL", byArgument, 0, "PUBLISH", "news")
+	wantAtEveryNode(t, c, "0", "EVAL", byArgument, 0, "SPUBLISH", "news")
+
+	patterns := plain(t, c.Follower()).PSubscribe(ctx, "n*")
+	defer patterns.Close()
+	_, err := patterns.ReceiveTimeout(ctx, proc.Timeout)
+	proc.Must(t, err)
+	wantAtEveryNode(t, c, "4", "EVALSHA", c.Leader().MustDo("SCRIPT", "LOAD", byKey), 1, "news")
+}
+
 // Three forwarding nodes count their subscribers and clients like one Redis.
 func TestOneRedisBehindEveryNode(t *testing.T) {
 	t.Parallel()

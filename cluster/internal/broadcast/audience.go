@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/raftkv/raftkv/cluster/api"
 )
 
 // audience tracks whether log entries may claim that there are no subscribers.
@@ -13,8 +15,8 @@ type audience struct {
 	noFollowerListens atomic.Bool
 
 	mu sync.Mutex // guards claims
-	// claims has a channel for each recent entry that claims that there are no subscribers. It is closed
-	// when the entry has an outcome.
+	// claims has a channel for each recent entry that claims that there are no subscribers, or counts them.
+	// It is closed when the entry has an outcome.
 	claims []<-chan struct{}
 }
 
@@ -33,6 +35,40 @@ func (h *Hub) BeginEntry(done <-chan struct{}) (subscribers bool) {
 	return false
 }
 
+// CountReceivers returns the subscriptions on all nodes that match each name as a channel, and as a shard channel. New
+// subscriptions are not confirmed until done is closed. A follower that has not yet joined a new leader is not counted,
+// because an application may wait for an answer from each receiver, and would wait forever for one that does not exist.
+func (h *Hub) CountReceivers(names [][]byte, done <-chan struct{}) (channel, shard []int) {
+	a := &h.audience
+	a.mu.Lock()
+	a.claims = append(a.claims, done) // first, so that a subscription is either counted or waits
+	a.mu.Unlock()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	channel, shard = make([]int, len(names)), make([]int, len(names))
+	for i, name := range names {
+		channel[i] = h.countLocked(&api.Message{Channel: name})
+		shard[i] = h.countLocked(&api.Message{Channel: name, Shard: true})
+	}
+	return channel, shard
+}
+
+// countLocked returns the number of subscriptions in this group that match m.
+func (h *Hub) countLocked(m *api.Message) (n int) {
+	if h.Receivers != nil {
+		n = h.Receivers(m.Shard, m.Channel)
+	}
+	if h.lead == nil {
+		return n
+	}
+	for feed, f := range h.lead.feeds {
+		if f.wants(m) && !isForeign(feed) {
+			n += countClients(f.topics.Match(m))
+		}
+	}
+	return n
+}
+
 func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
@@ -49,7 +85,7 @@ func (a *audience) pendingClaims() []<-chan struct{} {
 	return slices.DeleteFunc(slices.Clone(a.claims), isClosed)
 }
 
-// awaitClaims waits for the outcomes of the entries in flight that claim that there are no subscribers.
+// awaitClaims waits for the outcomes of the entries in flight that have a claim.
 func (a *audience) awaitClaims(ctx context.Context) {
 	for _, done := range a.pendingClaims() {
 		select {

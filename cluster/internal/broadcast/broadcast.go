@@ -46,6 +46,8 @@ type Options struct {
 	Deliver func(ms []api.Message)
 	// Listening reports whether this node has any subscribers. It must not block.
 	Listening func() bool
+	// Receivers, if set, returns the number of this node's subscriptions that match a channel. It must not block.
+	Receivers func(shard bool, channel []byte) int
 	// Watch, if set, reports this node's subscriptions to w, and then every change to them, until
 	// stop is called.
 	Watch func(w api.SubscriptionWatcher) (stop func())

@@ -92,6 +92,15 @@ func (sel *Selector) BeginEntry(done <-chan struct{}) (subscribers bool) {
 	return sel.shards().Sharded() || sel.Local.BeginEntry(done)
 }
 
+// CountReceivers is like Hub.CountReceivers. With several groups it returns nil, because a group does not know the
+// subscribers of the others.
+func (sel *Selector) CountReceivers(names [][]byte, done <-chan struct{}) (channel, shard []int) {
+	if sel.shards().Sharded() {
+		return nil, nil
+	}
+	return sel.Local.CountReceivers(names, done)
+}
+
 // Lead is like Hub.Lead. The leader of the home group also expects the live nodes of the other groups.
 func (sel *Selector) Lead(term uint64, isLeader func() bool, members []string) {
 	if sel.shards().IsHome() {

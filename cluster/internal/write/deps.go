@@ -38,9 +38,10 @@ type Leadership interface {
 	Serving() (term uint64, ok bool)
 }
 
-// Audience reports whether there are pub/sub subscribers. It is implemented by broadcast.Hub.
+// Audience reports the pub/sub subscribers for an entry. It is implemented by broadcast.Selector.
 type Audience interface {
 	BeginEntry(done <-chan struct{}) (subscribers bool)
+	CountReceivers(names [][]byte, done <-chan struct{}) (channel, shard []int)
 }
 
 // Peers reports the other members' load, disk space and distance. It is implemented by peer.Monitor.

@@ -310,12 +310,27 @@ func (p *Proposer) buildBatch(f *Inflight, ps []entry.Proposal) {
 	p.paceWrites(ps)
 	f.batch = p.NewBatch(ps)
 	f.batch.Subscribers = p.Audience.BeginEntry(f.done)
+	p.countReceivers(f)
 	p.setBudget(f)
-	size := entry.HeadSize
+	size := entry.HeadSize + len(f.batch.Receivers)*entry.ReceiversSize
 	for i := range f.batch.Proposals {
 		size += f.batch.Proposals[i].Size()
 	}
 	f.data = p.encode(&f.batch, size)
+}
+
+// countReceivers records in f's batch what PUBLISH returns in its scripts.
+func (p *Proposer) countReceivers(f *Inflight) {
+	if !f.batch.Subscribers || !f.batch.CountsReceivers() {
+		return
+	}
+	names := p.Machine.ScriptChannels(f.batch.Proposals)
+	if len(names) == 0 {
+		return
+	}
+	if channel, shard := p.Audience.CountReceivers(names, f.done); channel != nil {
+		f.batch.SetReceivers(names, channel, shard)
+	}
 }
 
 // NewBatch returns a batch stamped with the current time.

@@ -80,7 +80,7 @@ const messageOverhead = 128
 
 // publishCommand declares PUBLISH or SPUBLISH. The proposing node sends the message through the
 // normal pub/sub path, which keeps all messages in one order. The reply must be deterministic, so
-// it is 1 unless the entry records that the cluster had no subscriber at all.
+// it comes from what the leader has recorded in the entry.
 func publishCommand(name, syntax string, shard bool) connCommand {
 	c := declare(name, syntax, func(h *host, args [][]byte, w *resp.Writer) error {
 		size := len(args[1]) + len(args[2]) + messageOverhead
@@ -89,8 +89,8 @@ func publishCommand(name, syntax string, shard bool) connCommand {
 		if o := h.observer(); o != nil {
 			h.entry.Unit.Hold(o, shard, args[1], args[2])
 		}
-		if h.Version >= feature.ScriptPublish && h.entry.Subscribers {
-			w.Int(1)
+		if h.Version >= feature.ScriptPublish {
+			w.Int(h.entry.Batch.ReceiversOf(shard, args[1]))
 		} else {
 			w.Int(0)
 		}

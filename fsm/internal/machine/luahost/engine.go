@@ -60,12 +60,12 @@ type Entry struct {
 	Pressure *pressure.SnapshotGuard
 	Spiller  *spill.Spiller // nil without tiering
 	Progress *observer.Progress
+	Batch    *entry.Batch // decides the reply to PUBLISH
 
-	Index       uint64
-	Subscribers bool // the cluster may have a subscriber
-	Imported    bool // the script belongs to an import step, which has no growth limit
-	Locked      bool // an exclusive import forbids writes
-	Repeatable  bool // see script.Context
+	Index      uint64
+	Imported   bool // the script belongs to an import step, which has no growth limit
+	Locked     bool // an exclusive import forbids writes
+	Repeatable bool // see script.Context
 }
 
 // Read runs a scripting command outside the log.
