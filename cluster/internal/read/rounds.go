@@ -39,6 +39,10 @@ const (
 	maxRounds = 4
 	// briefWait is how long a reader waits for its round before it also watches its context.
 	briefWait = 10 * time.Millisecond
+	// hedgeDelay is how long a round waits for the voters that it has asked first. It is longer than the kernel's usual tick
+	// of 4 ms. A timer that is due before the next tick must be programmed into the hardware, which costs a lone GET a tenth
+	// of its CPU time on a virtual machine.
+	hedgeDelay = 5 * time.Millisecond
 )
 
 // Round is one ReadIndex round. Success proves that every write acknowledged before it started is
@@ -224,7 +228,6 @@ type termReply struct {
 // run reports whether the needed number of voters are in the poll's term and no responder is in a
 // later term. It first asks only as many voters as needed, and asks the rest if those are slow.
 func (p *termPoll) run(ids []string, need int) bool {
-	const hedgeDelay = 2 * time.Millisecond
 	p.send(ids[:need])
 	asked := need
 	askRest := func() {
