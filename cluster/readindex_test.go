@@ -143,3 +143,21 @@ func testSoleVoterReadsUntilAnotherJoins(t *testing.T) {
 		t.Error("one of two voters confirmed a read by itself")
 	}
 }
+
+// The only voter confirms its own reads, but no longer once it has added a second.
+func TestSoleVoterNeedsItsNewPeer(t *testing.T) { simulate(t, testSoleVoterNeedsItsNewPeer) }
+func testSoleVoterNeedsItsNewPeer(t *testing.T) {
+	first, second := newNode(t, "n1"), newNode(t, "n2")
+	first.run(t, "n1")
+	second.run(t, "n2")
+	first.write(t, "SET k v")
+	for range 3 {
+		first.read(t, "GET k")
+	}
+	addMember(t, first, api.JoinRequest{ID: "n2", Raft: second.addr})
+	eventually(t, "two voters", func() bool { return len(first.state.Voters()) == 2 })
+	second.stop(t)
+	if _, err := first.ReadBarrier(background(t)); err == nil {
+		t.Error("one of two voters has confirmed a read")
+	}
+}

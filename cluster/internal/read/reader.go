@@ -41,10 +41,11 @@ type Reader struct {
 	// Explain adds the cause to the error of a read that has waited too long.
 	Explain func(error) error
 
-	leaderRounds   roundQueue   // rounds on the leader, including those requested by followers
-	followerRounds roundQueue   // rounds for a follower's own reads
-	WantedLogClock atomic.Int64 // the log clock value that a reader on this follower is waiting for
-	wasAlone       atomic.Bool  // the last round found no other voter; only a hint
+	leaderRounds   roundQueue    // rounds on the leader, including those requested by followers
+	followerRounds roundQueue    // rounds for a follower's own reads
+	WantedLogClock atomic.Int64  // the log clock value that a reader on this follower is waiting for
+	wasAlone       atomic.Bool   // the last round found no other voter; only a hint
+	aloneAt        atomic.Uint64 // a committed index at which this node was the only voter
 
 	mu        sync.Mutex
 	confirmed *Round // guarded by mu; the successful round that started last
@@ -84,11 +85,27 @@ func (r *Reader) confirmAlone() bool {
 		return false
 	}
 	index := r.State.Raft.Load().CommitIndex()
-	if others, isVoter := r.otherVoters(); !isVoter || len(others) > 0 {
+	if !r.isOnlyVoter(index) {
 		return false
 	}
 	now, ok := r.Leadership.Serving()
 	return ok && now == term && r.State.Applied.Index.Load() >= index
+}
+
+// isOnlyVoter reports whether this node is the only voter of the latest configuration. Reading that is slow, so the answer is
+// kept until the log grows: only a new entry changes the configuration. commit is a commit index from before the call.
+func (r *Reader) isOnlyVoter(commit uint64) bool {
+	last := r.State.Raft.Load().LastIndex()
+	if last == r.aloneAt.Load() {
+		return true
+	}
+	if others, isVoter := r.otherVoters(); !isVoter || len(others) > 0 {
+		return false
+	}
+	if last == commit { // hashicorp/raft adopts a configuration just after it has appended it
+		r.aloneAt.Store(last)
+	}
+	return true
 }
 
 // FollowerBarrier is like LeaderBarrier but works on any node.
