@@ -49,7 +49,7 @@ func (r *Report) checkAvailability(t topology) {
 		r.add(Finding{
 			Code: NoLeader, Severity: Critical,
 			Cause: fmt.Sprintf("There is no leader, although %d of %d voters are running.", len(t.working), t.voters),
-			Next:  "An election takes about a second. If this lasts, check the network between the voters.",
+			Next:  "An election normally ends within a second. If this lasts, check the network between the voters.",
 		})
 	}
 }
