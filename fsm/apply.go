@@ -98,6 +98,7 @@ type applier struct {
 	unit     unit.Unit
 	blocked  blocking.Queues
 	served   servedBytes
+	misses   misses
 	coldUses dispatch.ColdUses
 
 	stoppedChains []uint64

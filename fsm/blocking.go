@@ -173,11 +173,28 @@ func (a *applier) serveWaiters() {
 	}
 }
 
+// maxMisses is how often an entry checks in vain whether a command with a minimum has enough data. Such commands stay blocked
+// through many writes, so checking each after every write would take quadratic time. The rest wait for the next entry.
+const maxMisses = 2048
+
+// misses counts those checks. Only the logged part is replicated.
+type misses struct{ logged, local int }
+
 // MayRetry implements blocking.Runner.
-func (a *applier) MayRetry(p *entry.Proposal) bool {
-	cmd := &p.Commands[0]
-	cmd.Postponed = !a.hasMemoryToServe(cmd)
-	return !cmd.Postponed && (!a.guard.Enabled() || a.guard.Check(p.Commands, nil, !cmd.Read) == nil)
+func (a *applier) MayRetry(p *entry.Proposal, w *Wait) bool {
+	cmd, missed := &p.Commands[0], &a.misses.logged
+	if cmd.Read {
+		missed = &a.misses.local
+	}
+	cmd.Postponed = !a.hasMemoryToServe(cmd) || w.HasMinimum() && *missed >= maxMisses
+	if cmd.Postponed || a.guard.Enabled() && a.guard.Check(p.Commands, nil, !cmd.Read) != nil {
+		return false
+	}
+	if w.HasMinimum() && w.Serves(&a.Txn(p.DB).View, 0) == 0 {
+		*missed++
+		return false
+	}
+	return true
 }
 
 // Retry implements blocking.Runner.

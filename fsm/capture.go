@@ -62,7 +62,7 @@ func (a *applier) serveCaptures() {
 
 // runCaptured is a ReadFunc. A read that fails has no reply, so that its client runs it later.
 func (a *applier) runCaptured(r *BlockedRead, maxBytes int) (reply []byte, tooLong bool) {
-	if !a.MayRetry(&r.proposal) {
+	if !a.MayRetry(&r.proposal, &r.Wait) {
 		return nil, false
 	}
 	for i := range r.Keys {

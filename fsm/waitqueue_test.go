@@ -2,11 +2,14 @@ package fsm
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/tests/support/cputime"
 )
 
 // proposals builds an entry from lines. "wait" marks a blocking command, and "later" a parked one.
@@ -24,7 +27,7 @@ func proposals(lines []string) (ps []entry.Proposal) {
 			parts = strings.Split(line, " & ")
 		}
 		p.Commands = writes(parts...)
-		if p.Waits && strings.HasPrefix(line, "XREAD ") {
+		if p.Waits && (strings.HasPrefix(line, "XREAD ") || strings.HasPrefix(line, "TS.READ ")) {
 			p.Commands[0].Read = true
 		}
 		ps = append(ps, p)
@@ -259,5 +262,30 @@ func TestEmptyKeyIsOneKey(t *testing.T) {
 	}))
 	if !bytes.Equal(stream(t, r.m), stream(t, f.Machine)) {
 		t.Error("a restarted follower has a different state")
+	}
+}
+
+// Commands that wait for a minimum of data must not run again after each write of a pipeline.
+func TestWaitersWithAMinimumTakeLinearTime(t *testing.T) {
+	const waiters, length = 300, 1000
+	for wait, write := range map[string]string{
+		"TS.READ k >0 BLOCK 0 100000":                  "TS.ADD k %d 1",
+		"BLMOVEM k to LEFT LEFT 0 EXACTLY 100000 BULK": "RPUSH k %d",
+	} {
+		var pipeline []string
+		for i := range length {
+			pipeline = append(pipeline, fmt.Sprintf(write, i+1))
+		}
+		last := strings.Join(pipeline, " & ")
+		alone := cputime.Of(func() { newRig(t).apply(proposals([]string{last})...) })
+		r, ps := newRig(t), proposals(append(slices.Repeat([]string{"later wait " + wait}, waiters), last))
+		var replies []string
+		took := cputime.Of(func() { replies = r.apply(ps...) })
+		if replies[0] != "" || !ps[0].Commands[0].Postponed {
+			t.Errorf("%s: got %.50q, want it left for the next entry", wait, replies[0])
+		}
+		if took > 100*alone {
+			t.Errorf("%s: the entry took %v, and %v without waiters", wait, took, alone)
+		}
 	}
 }

@@ -60,6 +60,9 @@ func (w *Wait) Ready(v *keyspace.View) bool {
 	return w.WrongType(v) || w.Reader != nil && w.Reader.Stale(*w, v, v.Now())
 }
 
+// HasMinimum reports whether the call may stay blocked although its only key has data for it.
+func (w *Wait) HasMinimum() bool { return w.MinLen > 1 || w.Partial }
+
 // WrongType reports whether any key holds a value of an unexpected type.
 func (w *Wait) WrongType(v *keyspace.View) bool {
 	for _, key := range w.Keys {

@@ -44,8 +44,9 @@ type queue struct {
 // A Runner runs the commands of waiters.
 type Runner interface {
 	Txn(db int) *keyspace.Txn
-	// MayRetry reports whether the group may use the keys of a blocked command now, and has memory for its reply.
-	MayRetry(p *entry.Proposal) bool
+	// MayRetry reports whether the group may use the keys of a blocked command now, and has memory for its reply. A command
+	// with a minimum must also have enough data.
+	MayRetry(p *entry.Proposal, w *command.Wait) bool
 	// Retry runs a blocked command again, and reports whether it found no data.
 	Retry(p *entry.Proposal, w *resp.Writer) (empty bool)
 }
@@ -139,7 +140,7 @@ func (q *queue) serve(r Runner) {
 		if have == keyspace.String && !q.groups {
 			break
 		}
-		if w.served || w.Wait.Group == nil && have != w.Wait.For || !r.MayRetry(w.Proposal) {
+		if w.served || w.Wait.Group == nil && have != w.Wait.For || !r.MayRetry(w.Proposal, &w.Wait) {
 			continue
 		}
 		mark := w.Reply.Mark()
