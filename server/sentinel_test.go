@@ -107,42 +107,51 @@ func TestClusterPortServesSentinelClients(t *testing.T) {
 	c.expectEOF()
 }
 
-// A write that TCP delivers after a partition must not run, because its client has moved to the new leader.
-func TestFormerLeaderRefusesWritesFromBeforeAnOutage(t *testing.T) {
-	const refused = "-CLUSTERDOWN The cluster has no leader: this node was cut off and replaced after the connection opened; connect again\r\n"
+// A write that TCP delivers after a partition must not run, because its client has continued on another connection.
+func TestWritesFromBeforeAnOutageAreRefused(t *testing.T) {
+	const refused = "-CLUSTERDOWN The cluster has no leader: this node was cut off after the connection opened; connect again\r\n"
 	for _, tc := range []struct {
-		name    string
-		outage  time.Duration
-		leaders []int // after the outage
-		refuses bool
+		name          string
+		outage, later time.Duration
+		leaders       []int  // after the outage
+		refuses       string // the kinds of connection
 	}{
-		{"an election", time.Second, []int{2}, false},
-		{"replaced", time.Minute, []int{2}, true},
-		{"elected again", time.Minute, []int{1}, false},
-		{"replaced and elected again", time.Minute, []int{2, 1}, true},
+		{"an election", time.Second, 0, []int{2}, ""},
+		{"replaced", time.Minute, 0, []int{2}, "leader follower"},
+		{"replaced, last retransmission", time.Minute, time.Minute - time.Second, []int{2}, "leader follower"},
+		{"replaced long ago", time.Minute, 2 * time.Minute, []int{2}, "leader"},
+		{"elected again", time.Minute, 0, []int{1}, ""},
+		{"replaced and elected again", time.Minute, 0, []int{2, 1}, "leader follower cluster"},
+		{"replaced and elected again long ago", time.Minute, 2 * time.Minute, []int{2, 1}, "leader"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
-				s := newClusterFixture(t)
-				ofFollower, _ := s.connect(forwardPort, "PING")
+				s, old := newClusterFixture(t), map[string]*client{}
+				old["follower"], _ = s.connect(forwardPort, "PING")
 				s.elect(1)
-				ofLeader, _ := s.connect(forwardPort, "PING")
+				old["leader"], _ = s.connect(forwardPort, "PING")
+				old["cluster"], _ = s.connect(mainPort, "CLUSTER SLOTS")
 				s.elect(0)
 				time.Sleep(tc.outage)
 				for _, n := range tc.leaders {
 					s.elect(n)
 					time.Sleep(time.Second)
 				}
-				ofFollower.roundTrip(inline("SET k 1"), "+OK\r\n")
-				s.dial(forwardPort).roundTrip(inline("SET k 2"), "+OK\r\n")
-				if !tc.refuses {
-					ofLeader.roundTrip(inline("SET k 3"), "+OK\r\n")
-					return
+				time.Sleep(tc.later)
+				for kind, c := range old {
+					fresh := s.dial(forwardPort)
+					fresh.roundTrip(inline("SET k 1"), "+OK\r\n")
+					switch c.send(inline("SET k 2", "SET k 3")); {
+					case strings.Contains(tc.refuses, kind):
+						c.expect(refused + refused)
+						c.expectEOF()
+						fresh.roundTrip(inline("GET k"), "$1\r\n1\r\n")
+					case kind == "cluster" && tc.leaders[len(tc.leaders)-1] != 1:
+						c.expect("-MOVED")
+					default:
+						c.expect("+OK\r\n+OK\r\n")
+					}
 				}
-				ofLeader.send(inline("SET k 3", "SET k 4"))
-				ofLeader.expect(refused + refused)
-				ofLeader.expectEOF()
-				ofFollower.roundTrip(inline("GET k"), "$1\r\n2\r\n")
 			})
 		})
 	}

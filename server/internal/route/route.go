@@ -82,6 +82,7 @@ type Route struct {
 	redirects bool // the client has sent CLIENT CAPA redirect
 	trueRole  bool // see api.Ports.TrueRole
 	found     discovery
+	outlived  outageCounts
 	misrouted bool
 	keepLocal bool // see KeepLocal
 }

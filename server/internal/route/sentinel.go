@@ -20,8 +20,6 @@ type discovery struct {
 	master bool
 	// bySentinel is set on a cluster-mode port that also serves Sentinel clients.
 	bySentinel bool
-	// outages and failovers are the counts of Config.outages when the connection opened.
-	outages, failovers uint64
 	// refusedAt is the time of the connection's first refusal in refusedTerm, or zero.
 	refusedAt   time.Time
 	refusedTerm uint64
@@ -44,7 +42,7 @@ func (r *Route) Connected() {
 	own := r.cfg.Topology.Ports(r.cfg.NodeID)
 	r.trueRole = own.TrueRole
 	_, r.found.master, _ = r.cfg.Topology.Leader()
-	r.found.outages, r.found.failovers = r.cfg.outages.begun.Load(), r.cfg.outages.failovers.Load()
+	r.outlived = r.cfg.outages.counts()
 	r.found.bySentinel = r.port.Mode == Cluster && own.Sentinel != "" && !r.port.ForwardsAt(own)
 }
 
