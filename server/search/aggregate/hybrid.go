@@ -128,7 +128,11 @@ func (h *Hybrid) Merge(ctx context.Context, parts []*HybridPart, meter *workmem.
 	for _, part := range parts {
 		found += len(part[0]) + len(part[1])
 	}
-	if !meter.Reserve(fuseBytes*found) || h.explainer != nil && !meter.Reserve(explanationBytes*found) {
+	rowBytes := fuseBytes
+	if h.explainer != nil {
+		rowBytes += explanationBytes
+	}
+	if !meter.Reserve(rowBytes * found) {
 		return nil, resp.ErrWorkingMemory
 	}
 	x, result := &execution{ctx: ctx, meter: meter}, &Result{layout: h.last, style: h.style, rows: h.fuse(parts)}
