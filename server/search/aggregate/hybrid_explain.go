@@ -17,8 +17,8 @@ type scoreExplainer struct {
 	vectorTitle string
 }
 
-// explanationBytes is about what a scoreExplainer allocates for each row.
-const explanationBytes = 1024
+// explanationBytes is at least what a scoreExplainer allocates for each row.
+const explanationBytes = 1536
 
 // A placement is the outcome of one search for a document.
 type placement struct {
