@@ -33,15 +33,24 @@ final class Tasks {
     startExecutor();
   }
 
-  /** Stops sending tasks. */
+  /**
+   * Stops sending tasks, and adds a consumer with a new client. In cluster mode the first one may
+   * have exhausted its connection pool, and the tasks that it leaves in the queue are not lost.
+   */
   void drain() {
     draining = true;
+    consumeQueue(target.redisson());
   }
 
   /** Starts Redis's reliable queue: a task stays in a second list until it is done. */
   private void startQueue() {
-    var queue = consumer.<Long>getBlockingQueue(target.key("queue"));
-    var taken = consumer.<Long>getQueue(target.key("taken"));
+    consumeQueue(consumer);
+    produce("RBlockingQueue", producer.<Long>getBlockingDeque(target.key("queue"))::addFirst);
+  }
+
+  private void consumeQueue(RedissonClient client) {
+    var queue = client.<Long>getBlockingQueue(target.key("queue"));
+    var taken = client.<Long>getQueue(target.key("taken"));
     Loop.start(
         () -> {
           do {
@@ -51,7 +60,6 @@ final class Tasks {
             }
           } while (queue.pollLastAndOfferFirstTo(taken.getName(), 1, SECONDS) != null);
         });
-    produce("RBlockingQueue", producer.<Long>getBlockingDeque(queue.getName())::addFirst);
   }
 
   private void startTopic() {
