@@ -60,6 +60,15 @@ func BuildPrevious(tb testing.TB) string {
 // PreviousBinary builds the latest release for a program that is not a test. It ignores PreviousEnv.
 func PreviousBinary() (string, error) { return buildRelease(PreviousEnv, previousRelease) }
 
+// BuildCommit builds the binary of any commit with full optimization, in the empty directory dir.
+func BuildCommit(commit, dir string) (string, error) {
+	if err := unpackCommit(commit, dir); err != nil {
+		return "", err
+	}
+	path := filepath.Join(dir, "raftkv")
+	return path, goBuild(dir, "-o", path, "./cmd/raftkv")
+}
+
 // releasedName is the file name of the binaries that buildRelease builds.
 const releasedName = "released"
 
@@ -86,21 +95,21 @@ func buildRelease(env, release string) (string, error) {
 		return "", err
 	}
 	defer unlock()
-	if err := unpackRelease(env, release, dir); err != nil {
-		return "", err
+	if err := unpackCommit(release, dir); err != nil {
+		return "", fmt.Errorf("%w; clone the full history, or name a binary of that commit in %s", err, env)
 	}
 	path := filepath.Join(dir, releasedName)
 	return path, goBuild(dir, unoptimized, "-o", path, "./cmd/server")
 }
 
-func unpackRelease(env, release, dir string) error {
+func unpackCommit(commit, dir string) error {
 	root, err := repo.Root()
 	if err != nil {
 		return err
 	}
-	source, err := exec.Command("git", "-C", root, "archive", release).Output()
+	source, err := exec.Command("git", "-C", root, "archive", commit).Output()
 	if err != nil {
-		return fmt.Errorf("git archive %s: %w; clone the full history, or name a binary of that commit in %s", release, err, env)
+		return fmt.Errorf("git archive %s: %w", commit, err)
 	}
 	unpack := exec.Command("tar", "xf", "-", "-C", dir)
 	unpack.Stdin = bytes.NewReader(source)

@@ -8,14 +8,17 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 const (
 	// maxRise is how far a count may exceed the recorded one.
 	maxRise = 0.05
-	// maxAttempts limits the measurements of one check. A busy machine only ever adds instructions.
+	// maxAttempts limits the measurements of one comparison. A busy machine only ever adds instructions.
 	maxAttempts = 3
 )
 
@@ -50,21 +53,72 @@ func check(ctx context.Context, s subject, profiles, file string) error {
 	if err := json.Unmarshal(text, &recorded); err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
-	return recorded.check(func(pending []workload) ([]count, error) {
+	current := func(pending []workload) ([]count, error) {
 		counts, err := measure(ctx, s, profiles, pending)
 		if err == nil {
 			writeTable(os.Stdout, counts, recorded.counts(pending))
 		}
 		return counts, err
+	}
+	return recorded.check(current, func(pending []workload) ([]count, error) {
+		return measureRecordedCommit(ctx, file, profiles+"-recorded", pending)
 	})
 }
 
-func (t table) check(measure func([]workload) ([]count, error)) error {
-	pending := workloads
-	for range maxAttempts {
+// measureRecordedCommit measures the commit that last changed a file of counts.
+func measureRecordedCommit(ctx context.Context, file, profiles string, pending []workload) ([]count, error) {
+	out, err := exec.CommandContext(ctx, "git", "log", "-1", "--format=%H", "--", file).Output()
+	if err != nil {
+		return nil, fmt.Errorf("git log %s: %w", file, err)
+	}
+	commit := strings.TrimSpace(string(out))
+	fmt.Printf("\nThe counts may depend on this CPU or Go release. Measuring %.12s, which recorded them.\n", commit)
+	dir, err := os.MkdirTemp("", "raftkv-recorded-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	binary, err := proc.BuildCommit(commit, dir)
+	if err != nil {
+		return nil, err
+	}
+	return measure(ctx, subject{binary: binary}, profiles, pending)
+}
+
+// A meter returns the counts of some workloads for one binary.
+type meter func([]workload) ([]count, error)
+
+// check compares the current binary with the table. Another CPU takes other paths through Go's runtime, so for a count
+// that stays too high, check replaces the table's value with what the recorded binary takes on this machine.
+func (t table) check(current, recorded meter) error {
+	above, err := t.staysAbove(current, workloads)
+	if err != nil || len(above) == 0 {
+		return err
+	}
+	counts, err := recorded(above)
+	if err != nil {
+		return err
+	}
+	for i, w := range above {
+		t[w.id] = counts[i].value()
+	}
+	if above, err = t.staysAbove(current, above); err != nil || len(above) == 0 {
+		return err
+	}
+	var names []string
+	for _, w := range above {
+		names = append(names, w.name)
+	}
+	return fmt.Errorf("more than %.0f%% above the recorded count: %s. If the rise is worth it, run make instructions RECORD=1",
+		100*maxRise, strings.Join(names, "; "))
+}
+
+// staysAbove returns the workloads that exceed the table by more than maxRise in every attempt.
+func (t table) staysAbove(measure meter, pending []workload) ([]workload, error) {
+	for attempt := 0; attempt < maxAttempts && len(pending) > 0; attempt++ {
 		counts, err := measure(pending)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		var above []workload
 		for i, w := range pending {
@@ -72,16 +126,9 @@ func (t table) check(measure func([]workload) ([]count, error)) error {
 				above = append(above, w)
 			}
 		}
-		if pending = above; len(pending) == 0 {
-			return nil
-		}
+		pending = above
 	}
-	var names []string
-	for _, w := range pending {
-		names = append(names, w.name)
-	}
-	return fmt.Errorf("more than %.0f%% above the recorded count: %s. If the rise is worth it, or comes from a new Go release, run make instructions RECORD=1",
-		100*maxRise, strings.Join(names, "; "))
+	return pending, nil
 }
 
 // counts returns the recorded counts of some workloads.
