@@ -64,14 +64,9 @@ integration: ## test with real Redis, frameworks, the manual's examples and upgr
 	@cd tests/harness && $(TEST) -vet=off -timeout 20m ./...
 verify: ## run make deps, test, lint, race, integration and instructions CHECK=1, as CI does
 	@bash .ci/run
-nightly: ## run every test at full size, and the fuzzers; needs root
+nightly: ## run every test at full size, and the fuzzers, or one PART of them; needs root
 	@$(GO) run ./tests/internal/cgroup/check
-	@$(TEST) -tags integration,nightly -count=1 -timeout 2h ./...
-	@cd tests/harness && $(TEST) -tags integration,nightly -count=1 -timeout 1h ./...
-	@RAFTKV_TEST_LOG_STORE=bolt $(TEST) -tags integration,nightly -count=1 -timeout 1h ./cluster ./tests/cluster
-	@RAFTKV_TEST_IO_URING=no $(TEST) -tags integration,nightly -count=1 -timeout 1h ./tests/disk
-	@$(MAKE) --no-print-directory race RACE_SKIP='$(CRASH_MATRICES)'
-	@$(MAKE) --no-print-directory fuzz FUZZTIME=$(or $(FUZZTIME),5s)
+	@TEST='$(TEST)' MAKE='$(MAKE)' CRASH_MATRICES='$(CRASH_MATRICES)' sh tests/tools/nightly.sh $(PART)
 timing: ## check limits on wall time, such as a failover's; needs root and a quiet machine
 	@for module in . tests/harness; do (cd $$module && tests=$$($(TAGGED) timing) && $(TEST) -count=1 -p 1 -parallel 1 -timeout 1h $$tests) || exit; done
 cover:

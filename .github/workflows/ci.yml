@@ -46,7 +46,14 @@ jobs:
   # These tiers compare with Debian 12's Redis, and create namespaces, mounts and loop devices.
   full:
     runs-on: ubuntu-latest
-    timeout-minutes: 240
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        # A change runs .ci/run. The schedule and a manual start run the parts of the nightly tier side by side.
+        part: >-
+          ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["verify"]' ||
+          '["units", "cluster", "disk", "memory", "sharding", "programs", "others", "harness", "stores", "race"]') }}
     container:
       image: buildpack-deps:bookworm
       options: --privileged --init --volume /dev:/dev
@@ -66,7 +73,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - if: github.event_name == 'push' || github.event_name == 'pull_request'
+      - if: matrix.part == 'verify'
         run: bash .ci/run
-      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-        run: make deps nightly FOR=nightly
+      - if: matrix.part != 'verify'
+        run: make deps nightly FOR=nightly PART=${{ matrix.part }}

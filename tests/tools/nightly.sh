@@ -1,0 +1,62 @@
+#!/bin/sh
+# Runs parts of the nightly tier, or all of them in turn. The parts share no ports or directories, so they can also run
+# side by side. A part that fails does not stop the next.
+#
+# usage: nightly.sh [PART...], as make nightly does, which sets TEST, MAKE and CRASH_MATRICES
+set -eu
+cd "$(dirname "$0")/../.."
+
+# The workflow's matrix lists the same parts, which tests/arch checks.
+parts="units cluster disk memory sharding programs others harness stores race"
+
+# directories PART prints the directories below tests that a part takes. The part others takes all that remain.
+directories() {
+	case $1 in
+	cluster) echo cluster histories ;;
+	disk) echo disk drills regions restores ;;
+	memory) echo memory limits ;;
+	sharding) echo sharding imports ;;
+	programs) echo programs packaging ;;
+	esac
+}
+
+unassigned() {
+	assigned=$(for part in $parts; do directories "$part"; done | tr ' ' '\n' | paste -sd '|' -)
+	"${GO:-go}" list -e -tags integration,nightly ./tests/... | grep -v -E "/tests/($assigned)(/|\$)"
+}
+
+go_test() {
+	eval "$TEST" '-tags integration,nightly -vet=off -count=1 -timeout 1h "$@"'
+}
+
+# shellcheck disable=SC2046 # lists of packages
+run() {
+	case $1 in
+	units) go_test ./fsm/... ./cluster/... ./server/... ./resp/... ./cmd/... ;;
+	others) go_test $(unassigned) ;;
+	harness) (cd tests/harness && go_test ./...) ;;
+	stores)
+		(export RAFTKV_TEST_LOG_STORE=bolt && go_test ./cluster ./tests/cluster) &&
+			(export RAFTKV_TEST_IO_URING=no && go_test ./tests/disk)
+		;;
+	race) "$MAKE" --no-print-directory race RACE_SKIP="$CRASH_MATRICES" && sh tests/tools/fuzz.sh "${FUZZTIME:-5s}" ;;
+	*) go_test $(for name in $(directories "$1"); do echo "./tests/$name/..."; done) ;;
+	esac
+}
+
+# shellcheck disable=SC2086 # a list of names
+[ $# -gt 0 ] || set -- $parts
+for part; do
+	case " $parts " in
+	*" $part "*) ;;
+	*) echo "make nightly: there is no part '$part'. The parts are: $parts" >&2 && exit 2 ;;
+	esac
+done
+
+failed=
+for part; do
+	start=$(date +%s)
+	if run "$part"; then result=passed; else result=failed failed="$failed $part"; fi
+	echo "The part $part $result after $((($(date +%s) - start + 30) / 60)) minutes."
+done
+[ -z "$failed" ] || { echo "make nightly: these parts failed:$failed" >&2 && exit 1; }
