@@ -1,5 +1,5 @@
 // Package jsonpath selects values in a document, with Redis's dialect of JSONPath or with its legacy paths. It does
-// not change documents. ../DESIGN.md lists the differences from RFC 9535.
+// not change documents. tests/compat/documents/cts.go lists the differences from RFC 9535.
 package jsonpath
 
 import (
