@@ -26,6 +26,9 @@ func (l *Local) Routes() bool {
 // and the caller must not pass commands that stream or suppress replies.
 //
 // Any database other than 0 needs permission for SELECT. If SELECT fails, no command runs.
+//
+// Pipeline is not built on Run, because it applies none of a connection's other limits: it does not wait for memory, and
+// ignores proto-max-bulk-len and the limits on query and output buffers. It also stays in this group unless Routes is true.
 func (l *Local) Pipeline(ctx context.Context, user string, db int, commands [][][]byte) ([]resp.Value, error) {
 	for _, args := range commands {
 		if limit := l.sh.Settings.MaxCommand.Load(); wireSize(args) > limit {
