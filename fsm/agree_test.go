@@ -278,7 +278,7 @@ func (g *generator) batch(m *Machine) *entry.Batch {
 		if g.IntN(4) == 0 {
 			ps := g.waiting()
 			for i := range ps {
-				ps[i].Parked = ps[i].Waits && g.IntN(2) == 0
+				ps[i].Blocked = ps[i].Waits && g.IntN(2) == 0
 			}
 			if g.IntN(3) == 0 {
 				for i := range ps {

@@ -103,12 +103,12 @@ func (m *Machine) Fills(p *entry.Proposal, fn func(Fill)) { blocking.Fills(m.com
 // command that was already blocked is queued without running, so that a key that has since changed
 // type does not unblock it.
 func (a *applier) runBlocking(p *entry.Proposal, w *resp.Writer, hint int) {
-	if !p.Parked && a.guard.Enabled() && a.guard.Refuses(p.Commands, nil, w) {
+	if !p.Blocked && a.guard.Enabled() && a.guard.Refuses(p.Commands, nil, w) {
 		return
 	}
 	cmd := &p.Commands[0]
 	mark := w.Mark()
-	if !p.Parked {
+	if !p.Blocked {
 		if cmd.Postponed = !a.hasMemoryToServe(cmd); cmd.Postponed || a.serve(p.DBOf(0), cmd, w, hint) {
 			return
 		}

@@ -18,7 +18,7 @@ func (a *applier) runChain(i int, p *entry.Proposal, w *resp.Writer) {
 	for j := range p.Commands {
 		cmd, mark := &p.Commands[j], w.Mark()
 		if !stopped {
-			stopped = !cmd.Read && p.Parked && a.mayBlock(cmd)
+			stopped = !cmd.Read && p.Blocked && a.mayBlock(cmd)
 			if !stopped {
 				empty := a.runInPipeline(i, p, j, w)
 				if a.cut.Set {

@@ -12,8 +12,8 @@ func TestChainStopsWhereACommandMustBlock(t *testing.T) {
 	chain := func(id uint64, lines ...string) entry.Proposal {
 		return entry.Proposal{Chain: id, Commands: writes(lines...)}
 	}
-	parked, reading := chain(1, "INCR n", "BLPOP full 0", "INCR n"), chain(1, "XREAD BLOCK 0 STREAMS s 0", "INCR n")
-	parked.Parked, reading.Commands[0].Read = true, true
+	blocked, reading := chain(1, "INCR n", "BLPOP full 0", "INCR n"), chain(1, "XREAD BLOCK 0 STREAMS s 0", "INCR n")
+	blocked.Blocked, reading.Commands[0].Read = true, true
 	tests := []struct {
 		name string
 		ps   []entry.Proposal
@@ -25,9 +25,9 @@ func TestChainStopsWhereACommandMustBlock(t *testing.T) {
 		{"a logged read", []entry.Proposal{chain(1, "INCR n", "XREAD BLOCK 0 STREAMS s 0", "INCR n")}, ".xx"},
 		{"a read that other replicas do not see", []entry.Proposal{reading}, ".."},
 		{"commands that never block", []entry.Proposal{chain(1, "LPOP q", "XREAD STREAMS s 0", "BLPOP q soon", "INCR n")}, "...."},
-		{"other clients come first", []entry.Proposal{parked}, ".xx"},
+		{"other clients come first", []entry.Proposal{blocked}, ".xx"},
 		{"a client that is blocked in the entry", []entry.Proposal{
-			{Waits: true, Parked: true, Commands: writes("BLPOP q 0")}, chain(1, "INCR n", "RPUSH q a", "BLPOP q 0", "INCR n"),
+			{Waits: true, Blocked: true, Commands: writes("BLPOP q 0")}, chain(1, "INCR n", "RPUSH q a", "BLPOP q 0", "INCR n"),
 		}, "...xx"},
 	}
 	for _, tt := range tests {

@@ -8,22 +8,22 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
-// keptSizes holds the measured sizes of kept copies, sorted by slot. It is immutable and node-local, so Apply must not
-// use it.
-type keptSizes []keptSize
+// keptCopySizes holds the measured sizes of kept copies, sorted by slot. It is immutable and node-local, so Apply
+// must not use it.
+type keptCopySizes []keptCopySize
 
-type keptSize struct {
+type keptCopySize struct {
 	of    shard.KeptCopy
 	bytes int64
 }
 
-func compareKept(a, b keptSize) int { return cmp.Compare(a.of.Slots.First, b.of.Slots.First) }
+func compareKept(a, b keptCopySize) int { return cmp.Compare(a.of.Slots.First, b.of.Slots.First) }
 
-func (s *keptSizes) get(k shard.KeptCopy) (bytes int64, ok bool) {
+func (s *keptCopySizes) get(k shard.KeptCopy) (bytes int64, ok bool) {
 	if s == nil {
 		return 0, false
 	}
-	if i, ok := slices.BinarySearchFunc(*s, keptSize{of: k}, compareKept); ok && (*s)[i].of == k {
+	if i, ok := slices.BinarySearchFunc(*s, keptCopySize{of: k}, compareKept); ok && (*s)[i].of == k {
 		return (*s)[i].bytes, true
 	}
 	return 0, false
@@ -51,7 +51,7 @@ func (m *Machine) KeptBytes(k shard.KeptCopy) int64 {
 // gives up once stopped returns true, and never delays Apply for long.
 func (m *Machine) MeasureKept(again bool, stopped func() bool) {
 	const keysPerLock = 2048
-	var sizes keptSizes
+	var sizes keptCopySizes
 	for _, k := range m.Shards().Releasable() {
 		bytes, known := m.kept.Load().get(k)
 		if again || !known {
@@ -65,7 +65,7 @@ func (m *Machine) MeasureKept(again bool, stopped func() bool) {
 				m.mu.RUnlock()
 			}
 		}
-		sizes = append(sizes, keptSize{k, bytes})
+		sizes = append(sizes, keptCopySize{k, bytes})
 	}
 	slices.SortFunc(sizes, compareKept)
 	m.kept.Store(&sizes)

@@ -47,7 +47,7 @@ type Machine struct {
 
 	load loadState // only the applying goroutine changes it
 
-	kept atomic.Pointer[keptSizes] // nil before the first MeasureKept
+	kept atomic.Pointer[keptCopySizes] // nil before the first MeasureKept
 
 	mu readlock.Lock[readState] // guards the fields below
 

@@ -136,8 +136,8 @@ func TestKeyThatExpiresBeforeItsLastCopyIsReported(t *testing.T) {
 	got.check(t, expiryLog{"0 {a}large": 1, "0 {a}new": 1, "0 {a}hash f": 1})
 }
 
-// Only the leaders spill, so restart compares a replica that parks stubs with one that parks values.
-func TestColdKeysAreParked(t *testing.T) {
+// Only the leaders spill, so restart compares a replica that defers the expiry of stubs with one that has the values.
+func TestExpiryOfColdKeysIsDeferred(t *testing.T) {
 	r := newMoveRig(t)
 	from, to := r.groups[0], r.groups[1]
 	for _, g := range r.groups[:2] {
@@ -164,7 +164,7 @@ func TestColdKeysAreParked(t *testing.T) {
 	got.check(t, expiryLog{"0 {a}short": 1, "0 {a}long": 1, "0 {a}list": 1})
 }
 
-func TestParkedKeysDoNotHideEvictionCandidates(t *testing.T) {
+func TestDeferredKeysDoNotHideEvictionCandidates(t *testing.T) {
 	r := newMoveRig(t)
 	from, to := r.groups[0], r.groups[1]
 	from.open(to, slotsOfTag("b")).finish()
@@ -184,8 +184,8 @@ func TestParkedKeysDoNotHideEvictionCandidates(t *testing.T) {
 	}
 }
 
-// Two moves that begin with the same slot park keys at the same deadline.
-func TestKeyParkedByAnEarlierMove(t *testing.T) {
+// Two moves that begin with the same slot give deferred keys the same deadline.
+func TestKeyDeferredByAnEarlierMove(t *testing.T) {
 	r := newMoveRig(t)
 	from, to := r.groups[0], r.groups[1]
 	got := watchExpiries(r)
@@ -213,7 +213,7 @@ func TestOlderMoveSparesOnlySomeKeys(t *testing.T) {
 	from.mustStep(shard.Step{Op: shard.Open, Move: shard.Move{ID: 1, Slots: slotsOfTag("a"), Target: to.name}})
 	out := from.m.Shards().Out
 	v := &slotMove{Move: out.Move, from: from, to: to, keys: from.m.ExportKeys(out.Slots)}
-	v.Version = feature.ParkedExpiry - 1
+	v.Version = feature.DeferredExpiry - 1
 	to.pull()
 	to.mustStep(shard.Step{Op: shard.Expect, Move: v.Move, Stamp: out.Stamp})
 	v.freeze()

@@ -151,7 +151,7 @@ func TestSalvageFollowsLostKeys(t *testing.T) {
 		"WATCH":                   {log: watched},
 		"WATCH after a change":    {log: func(r *salvageRig) { r.run("SADD lostset x"); watched(r) }, added: "0/other"},
 		"a blocked client": {log: func(r *salvageRig) {
-			r.log(entry.Proposal{Waits: true, Parked: true, Commands: writes("BLMOVE lostlist taken LEFT LEFT 0")},
+			r.log(entry.Proposal{Waits: true, Blocked: true, Commands: writes("BLMOVE lostlist taken LEFT LEFT 0")},
 				entry.Proposal{Commands: writes("RPUSH lostlist x", "COPY taken copy")})
 		}, added: "0/copy 0/taken"},
 		"eviction": {log: func(r *salvageRig) {

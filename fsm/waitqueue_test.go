@@ -12,12 +12,12 @@ import (
 	"github.com/raftkv/raftkv/tests/support/cputime"
 )
 
-// proposals builds an entry from lines. "wait" marks a blocking command, and "later" a parked one.
+// proposals builds an entry from lines. "wait" marks a blocking command, and "later" one that was already blocked.
 // Semicolons separate the commands of an EXEC, and & those of a pipeline.
 func proposals(lines []string) (ps []entry.Proposal) {
 	for _, line := range lines {
 		p := entry.Proposal{}
-		line, p.Parked = strings.CutPrefix(line, "later ")
+		line, p.Blocked = strings.CutPrefix(line, "later ")
 		line, p.Waits = strings.CutPrefix(line, "wait ")
 		if db, rest, ok := strings.Cut(line, "> "); ok {
 			p.DB, line = int(db[0]-'0'), rest

@@ -113,7 +113,7 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 func foundNoData(m *fsm.Machine, p *entry.Proposal, j int) (ran bool) {
 	m.Takes(&entry.Proposal{Commands: p.Commands[j : j+1]}, func(_ int, key []byte) {
 		shards, slot := m.Shards(), resp.Slot(key)
-		ran = !p.Parked && (shards.Settled(slot) || shards.Access(slot) == shard.Served)
+		ran = !p.Blocked && (shards.Settled(slot) || shards.Access(slot) == shard.Served)
 	})
 	return ran
 }

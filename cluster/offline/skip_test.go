@@ -221,13 +221,13 @@ func TestSkipKeepsChainOutcomes(t *testing.T) {
 	h := newHistory(t, true)
 	h.log(commands("RPUSH emptied a", "SADD set a b c d e f g h i j k l m n o p q r s t u v w x y z"))
 	bad := h.log(commands("RENAME emptied filled"))
-	parked := chained(3, "BLPOP filled 0", "INCR parked")
-	parked.Parked = true
-	shared := h.log(parked, chained(1, "BLPOP filled 0", "INCR acknowledged"),
+	blocked := chained(3, "BLPOP filled 0", "INCR blocked")
+	blocked.Blocked = true
+	shared := h.log(blocked, chained(1, "BLPOP filled 0", "INCR acknowledged"),
 		chained(2, "INCR before", "BLPOP emptied 0", "INCR stopped"), chained(2, "INCR stopped"), commands("SPOP set 13"))
-	h.log(commands("INCR stopped", "INCR stopped", "INCR parked")) // the commands run again after the wait
+	h.log(commands("INCR stopped", "INCR stopped", "INCR blocked")) // the commands run again after the wait
 	for plan, length := range map[*Plan]int64{new(skip(bad)): 1, {Skip: []Skip{{shared, 6, 6}}}: 0} {
-		if notes := h.recovers(*plan, "acknowledged=1 before=1 stopped=2 parked=1"); strings.Contains(notes, "WARNING") {
+		if notes := h.recovers(*plan, "acknowledged=1 before=1 stopped=2 blocked=1"); strings.Contains(notes, "WARNING") {
 			t.Errorf("notes: %s", notes)
 		}
 		r, err := h.open(*plan)
@@ -412,10 +412,10 @@ func TestSkipKeepsRefusalsForMemory(t *testing.T) {
 		capacity := h.machine.Bytes() + 1<<20
 		h.logBatch(entry.Batch{Budget: entry.Limits{Steps: 1 << 40, MaxMemory: 1 << 20, Threshold: capacity, Capacity: capacity}, Proposals: ps})
 	}
-	pops := func(h *history, key string, parked bool) (ps []entry.Proposal) {
+	pops := func(h *history, key string, blocked bool) (ps []entry.Proposal) {
 		h.log(commands("RPUSH list" + strings.Repeat(" "+strings.Repeat("x", 200_000), 8)))
 		for range 8 {
-			ps = append(ps, entry.Proposal{Waits: true, Parked: parked, Commands: call("BLPOP", key, "0").Commands})
+			ps = append(ps, entry.Proposal{Waits: true, Blocked: blocked, Commands: call("BLPOP", key, "0").Commands})
 		}
 		return ps
 	}
@@ -429,7 +429,7 @@ func TestSkipKeepsRefusalsForMemory(t *testing.T) {
 		run         func(*history)
 	}{
 		{"blocking pops", "LLEN list", func(h *history) { short(h, pops(h, "list", false)...) }},
-		{"parked pops", "LLEN new", func(h *history) { short(h, append(pops(h, "new", true), commands("RENAME list new"))...) }},
+		{"blocked pops", "LLEN new", func(h *history) { short(h, append(pops(h, "new", true), commands("RENAME list new"))...) }},
 		{"idempotency key", "GET n", func(h *history) {
 			fillReplies(h)
 			short(h, commands("RAFT.IDEMPOTENT key INCR n"))

@@ -146,7 +146,7 @@ func TestSlowEntry(t *testing.T) {
 		w, stop := start(t, dir, slog.New(slog.NewTextHandler(&log, nil)))
 		defer stop()
 		w.Run(Entry{4, 1}, batch, func() { time.Sleep(SlowAfter - time.Millisecond) })
-		time.Sleep(time.Minute) // the watchdog parks
+		time.Sleep(time.Minute) // the watchdog goes to sleep
 		w.Run(Entry{5, 1}, batch, func() {
 			time.Sleep(2 * time.Second)
 			synctest.Wait()

@@ -42,7 +42,7 @@ type Config struct {
 // Watchdog monitors the entries applied by a single goroutine.
 type Watchdog struct {
 	cfg  Config
-	wake chan struct{} // unparks Watch
+	wake chan struct{} // wakes Watch
 
 	slow      atomic.Pointer[slowEntry] // nil unless the running entry is slow; set under mu
 	slowCount atomic.Int64
@@ -53,7 +53,7 @@ type Watchdog struct {
 	start      time.Time    // guarded by mu
 	reported   time.Time    // time of the last warning; guarded by mu
 	applied    uint64       // last fully applied index; guarded by mu
-	polling    bool         // false while Watch is parked; guarded by mu
+	polling    bool         // false while Watch sleeps; guarded by mu
 	file       *CrashFile   // may be nil; guarded by mu
 	traceUntil uint64       // entries up to this index are recorded before they run; guarded by mu
 }
@@ -106,7 +106,7 @@ func (w *Watchdog) Slow() api.SlowEntry {
 	return status
 }
 
-// Watch polls the running entry until ctx is done. It parks while no entries are being applied.
+// Watch polls the running entry until ctx is done. It sleeps while no entries are being applied.
 func (w *Watchdog) Watch(ctx context.Context) {
 	var last Entry
 	for ctx.Err() == nil {

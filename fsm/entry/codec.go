@@ -27,7 +27,7 @@ import (
 //	receivers        if flagged: count, then a hash in 8 bytes and two numbers for each
 //	proposal count, then for each proposal:
 //	  flags          atomic, system, database, watches, several databases;
-//	                 waits, parked, callers (v5); ticket (v6); chain (v15)
+//	                 waits, blocked, callers (v5); ticket (v6); chain (v15)
 //	  ticket         if flagged: term, then number in 8 bytes
 //	  chain          if flagged: 8 bytes
 //	  database       if flagged; otherwise 0
@@ -77,7 +77,7 @@ const (
 	flagWatches
 	flagMultipleDBs
 	flagWaits
-	flagParked
+	flagBlocked
 	flagCallers
 	flagTicket
 	flagChain
@@ -243,7 +243,7 @@ func (p *Proposal) append(dst []byte, version uint16) []byte {
 		flagIf(len(p.Watches) > 0, flagWatches) | flagIf(p.usesMultipleDBs(), flagMultipleDBs) |
 		flagIf(p.hasTicket(version), flagTicket) | flagIf(p.Chain != 0 && version >= feature.Chains, flagChain)
 	if version >= feature.Blocking {
-		flags |= flagIf(p.Waits, flagWaits) | flagIf(p.Parked, flagParked) | flagIf(p.hasCallers(version), flagCallers)
+		flags |= flagIf(p.Waits, flagWaits) | flagIf(p.Blocked, flagBlocked) | flagIf(p.hasCallers(version), flagCallers)
 	}
 	dst = binary.AppendUvarint(dst, flags)
 	if flags&flagTicket != 0 {
@@ -398,7 +398,7 @@ func (d *decoder) batch(ps []Proposal) Batch {
 		flagIf(version >= feature.Overlap, flagOverlaps) | flagIf(version >= feature.ColdValues, flagCold) |
 		flagIf(version >= feature.ReservedMemory, flagThaw|flagOverdrawn|flagDefinitions) |
 		flagIf(version >= feature.Fixes810, flagReceivers)
-	d.proposalFlags = baseProposalFlags | flagIf(version >= feature.Blocking, flagWaits|flagParked|flagCallers) |
+	d.proposalFlags = baseProposalFlags | flagIf(version >= feature.Blocking, flagWaits|flagBlocked|flagCallers) |
 		flagIf(version >= feature.Forwarding, flagTicket) | flagIf(version >= feature.Chains, flagChain)
 	d.callerFlags = baseCallerFlags | flagIf(version >= feature.Dedup, flagUser) | flagIf(version >= feature.Origins, flagOrigin) |
 		flagIf(version >= feature.Series810, flagArrived)
@@ -455,7 +455,7 @@ func (d *decoder) budget(flags uint64) Limits {
 
 func (d *decoder) proposal() Proposal {
 	flags := d.flags(d.proposalFlags)
-	p := Proposal{Atomic: flags&flagAtomic != 0, System: flags&flagSystem != 0, Waits: flags&flagWaits != 0, Parked: flags&flagParked != 0}
+	p := Proposal{Atomic: flags&flagAtomic != 0, System: flags&flagSystem != 0, Waits: flags&flagWaits != 0, Blocked: flags&flagBlocked != 0}
 	if flags&flagTicket != 0 {
 		if p.Ticket = (Ticket{Term: d.Uvarint(), Number: d.Uint64()}); p.Ticket.Term == 0 {
 			d.Fail(errors.New("ticket has a zero term"))

@@ -94,8 +94,8 @@ func TestRoundTrip(t *testing.T) {
 		},
 		{
 			name: "one that waits",
-			in:   []Proposal{{Waits: true, DB: 1, Commands: []Command{cmd("BLPOP", "k", "0")}}, {Waits: true, Commands: []Command{read("XREAD")}}, {Waits: true, Parked: true, Commands: []Command{cmd("BLPOP", "k", "0")}}},
-			want: []Proposal{{Waits: true, DB: 1, Commands: []Command{cmd("BLPOP", "k", "0")}}, {Waits: true, Parked: true, Commands: []Command{cmd("BLPOP", "k", "0")}}},
+			in:   []Proposal{{Waits: true, DB: 1, Commands: []Command{cmd("BLPOP", "k", "0")}}, {Waits: true, Commands: []Command{read("XREAD")}}, {Waits: true, Blocked: true, Commands: []Command{cmd("BLPOP", "k", "0")}}},
+			want: []Proposal{{Waits: true, DB: 1, Commands: []Command{cmd("BLPOP", "k", "0")}}, {Waits: true, Blocked: true, Commands: []Command{cmd("BLPOP", "k", "0")}}},
 		},
 		{
 			name: "callers of scripts",
@@ -113,8 +113,8 @@ func TestRoundTrip(t *testing.T) {
 		},
 		{
 			name: "chains",
-			in:   []Proposal{{Chain: math.MaxUint64, Ticket: Ticket{1, 2}, DB: 1, Parked: true, Commands: []Command{cmd("A")}}},
-			want: []Proposal{{Chain: math.MaxUint64, Ticket: Ticket{1, 2}, DB: 1, Parked: true, Commands: []Command{cmd("A")}}},
+			in:   []Proposal{{Chain: math.MaxUint64, Ticket: Ticket{1, 2}, DB: 1, Blocked: true, Commands: []Command{cmd("A")}}},
+			want: []Proposal{{Chain: math.MaxUint64, Ticket: Ticket{1, 2}, DB: 1, Blocked: true, Commands: []Command{cmd("A")}}},
 		},
 		{
 			name: "users",

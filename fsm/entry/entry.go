@@ -51,10 +51,10 @@ type Proposal struct {
 	// the rest of the entry is applied, and gets no reply if it is still blocked at the end. Waits
 	// is ignored below feature.Blocking.
 	Waits bool
-	// Parked marks a blocking command that was already blocked before this entry. It runs only
-	// after another command signals one of its keys. In a chain, Parked means that clients outside the
+	// Blocked marks a command that was already waiting before this entry. It runs only
+	// after another command signals one of its keys. In a chain, Blocked means that clients outside the
 	// entry are blocked on the keys and come first, so the chain stops at the first blocking command.
-	Parked bool
+	Blocked bool
 	// Chain, if not 0, is a random number that links consecutive proposals of one connection, none of which is
 	// Atomic. A chain stops at its first logged command that must block or whose slot is not served. That command
 	// and the rest of the chain get Unserved. Chain is ignored and not encoded below feature.Chains.

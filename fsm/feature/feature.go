@@ -164,8 +164,8 @@ const HolderIndex = 14
 // PlanChanges is the version from which a sharding step may hold the changes to the plan instead of the whole plan.
 const PlanChanges = 14
 
-// ParkedExpiry is the version from which a slot move keeps every key that expires while it changes owners.
-const ParkedExpiry = 14
+// DeferredExpiry is the version from which a slot move keeps every key that expires while it changes owners.
+const DeferredExpiry = 14
 
 // RestoredSettings is the version from which the effects of RESTORE include what the value took from the settings.
 const RestoredSettings = 14

@@ -60,7 +60,7 @@ func (t *Txn) RecordExpiredMember(key []byte, of Type, name []byte) {
 // removeFields removes up to limit expired fields from a hash. Clients cannot observe this, so the
 // version is unchanged.
 func (t *Txn) removeFields(key []byte, limit int) (removed int) {
-	if t.space.parking.active() && t.parkInsteadOfFields(key) {
+	if t.space.deferral.active() && t.deferInsteadOfFields(key) {
 		return 1
 	}
 	if t.space.mask.hides(key) {

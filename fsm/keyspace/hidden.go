@@ -274,17 +274,17 @@ func (d *database) census(spans []span, n int) (c deadlineCounts) {
 	return c
 }
 
-// maxSpared is how many arriving keys in each index are exempt from active expiry in a move without parking.
+// maxSpared is how many arriving keys in each index are exempt from active expiry in a move below feature.DeferredExpiry.
 // Every replica must use the same number.
 const maxSpared = 256
 
-// firstToExpire returns the record of an index that active expiry removes next. It skips parked or spared
+// firstToExpire returns the record of an index that active expiry removes next. It skips deferred or spared
 // keys, so that a key that expires while it changes owners is removed, and reported, when the move has ended.
 func (d *database) firstToExpire(index *deadlineIndex) (at uint64, first dict.Record, ok bool) {
 	if index.Len() == 0 {
 		return 0, first, false
 	}
-	if p := &d.space.parking; p.active() {
+	if p := &d.space.deferral; p.active() {
 		return index.At(p.skip(index, 0))
 	}
 	m := d.space.mask

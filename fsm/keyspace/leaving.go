@@ -31,8 +31,8 @@ type withheldExpiry struct {
 // its expiry. Reporting it here too would notify subscribers twice.
 func (s *slotState) isLeaving(key []byte) bool { return s.frozen && s.outgoing.containsKey(key) }
 
-// withhold keeps a copy of an expiry in a frozen slot, in case the move is canceled. With parking, only the fields of
-// live hashes get here.
+// withhold keeps a copy of an expiry in a frozen slot, in case the move is canceled. From feature.DeferredExpiry, only
+// the fields of live hashes get here.
 //
 // If the move completes, the target reports the expiry instead. It cannot do so for a field that was removed here before
 // its hash was copied, as happens to a hash that was written just before the freeze. That "hexpired" notification is lost.

@@ -10,7 +10,7 @@ import (
 // never inline. Nothing tells it that such a key was removed or replaced, so a link counts only while both ends agree.
 type Linked interface {
 	Collection
-	// Links yields the keys with which the value at key has a link that counts.
+	// Links yields the keys that the value at key names, and whose values name key in return.
 	Links(v *View, key []byte, yield func(other []byte) bool)
 	// CheckRename returns an error if the value cannot keep its links under the given name.
 	CheckRename(to []byte) error

@@ -44,7 +44,7 @@ func (m *Mirror) Fill(s *Space) {
 	c.types, c.configs, c.databases, c.catalog = s.types, s.configs, s.databases, s.catalog
 	c.counter, c.offline, c.wallOffset, c.accessLog = s.counter, s.offline, s.wallOffset, s.accessLog
 	c.mask, c.usage, c.fullSizes, c.guest, c.sharded = s.mask, s.usage, s.fullSizes, s.guest, s.sharded
-	c.tier, c.coldCharges, c.spillsExpiring, c.parking = s.tier, s.coldCharges, s.spillsExpiring, s.parking
+	c.tier, c.coldCharges, c.spillsExpiring, c.deferral = s.tier, s.coldCharges, s.spillsExpiring, s.deferral
 	for db, d := range s.dbs[:BaseDatabases] {
 		if d.keys.Len() > 0 {
 			c.dbs[db] = m.copy(d)

@@ -21,7 +21,7 @@ type slotState struct {
 	sharded    bool
 	guest      bool // another group owns the catalog
 	export     *Export
-	parking    parking
+	deferral   deferral
 
 	withheld      []withheldExpiry // in the outgoing slots, since the freeze
 	withheldBytes int
@@ -52,8 +52,8 @@ func (s *Space) invalidateSchedule() {
 func (s *Space) FollowMove(state *shard.State) {
 	s.sharded = state.Sharded()
 	s.guest = s.sharded && !state.IsHome()
-	if p := newParking(state); p != s.parking {
-		s.parking = p
+	if p := newDeferral(state); p != s.deferral {
+		s.deferral = p
 		s.invalidateSchedule()
 	}
 	s.frozen = state != nil && state.Out != nil && state.Out.Phase != shard.Copying

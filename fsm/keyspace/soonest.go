@@ -7,7 +7,7 @@ import (
 )
 
 // Soonest yields the visible keys of all databases in the order of their deadlines, up to the log time until. A key
-// with a deadline on both clocks may appear twice. It examines at most limit keys, hidden ones included, and skips parked
+// with a deadline on both clocks may appear twice. It examines at most limit keys, hidden ones included, and skips deferred
 // keys. Beyond the base databases, it relies on the writer's last call of NextDue.
 func (s *Space) Soonest(until int64, limit int) iter.Seq2[int, Entry] {
 	return func(yield func(int, Entry) bool) {
@@ -60,7 +60,7 @@ func (m *deadlineMerge) add(c deadlineCursor) {
 	index := &m.space.schedule.next[c.clock]
 	if c.db != inSchedule {
 		index = m.space.db(c.db).expiryIndexes()[c.clock]
-		c.rank = m.space.parking.skip(index, c.rank)
+		c.rank = m.space.deferral.skip(index, c.rank)
 	}
 	if c.rank >= index.Len() {
 		return

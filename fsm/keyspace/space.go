@@ -325,10 +325,11 @@ func (s *Space) RemoveDue(now int64, limit int) (keys int) {
 	return keys
 }
 
-// removeExpired removes or parks an expired key, and reports whether it removed a visible one. key may alias an index.
+// removeExpired removes an expired key or defers its expiration, and reports whether it removed a visible key. key may
+// alias an index.
 func (s *Space) removeExpired(db int, key []byte, now int64) (visible bool) {
-	if s.parking.covers(key) {
-		s.park(db, bigcopy.Clone(key), now)
+	if s.deferral.covers(key) {
+		s.deferExpiry(db, bigcopy.Clone(key), now)
 		return false
 	}
 	key = s.copyToScratch(key) // the index is about to change

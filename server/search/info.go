@@ -34,7 +34,7 @@ func (infoOperation) reply(_ context.Context, j *job, parts []*part) (Reply, err
 	for _, p := range parts {
 		sum.add(p.Info)
 	}
-	sum.reword(j.engine.ClientError)
+	sum.mapReasons(j.engine.ClientError)
 	return func(w *resp.Writer) error {
 		owner := aggregate.Owner{User: j.User, Revision: j.indexer.def.Revision()}
 		sum.write(w, j.indexer, j.engine.cursors.table.Stats(owner))
@@ -52,8 +52,8 @@ func (n *info) add(o *info) {
 	}
 }
 
-// reword passes the reasons of the rejections through fn.
-func (n *info) reword(fn func(error) error) {
+// mapReasons passes the reasons of the rejections through fn.
+func (n *info) mapReasons(fn func(error) error) {
 	n.LastRejection.Reason = fn(resp.Error(n.LastRejection.Reason)).Error()
 	for field, r := range n.ByField {
 		r.Last.Reason = fn(resp.Error(r.Last.Reason)).Error()

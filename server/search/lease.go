@@ -140,7 +140,8 @@ func finishAll(ctx context.Context, v *fsm.PinnedState, list []*indexer, limit i
 	return nil, nil
 }
 
-// openView opens a view and advances the stale sets to it; see staleSet.takeChanged. The caller holds the gates.
+// openView pins the current state, and updates the stale set of each indexer in list with the keys that have changed up
+// to that state. For limit and whole, see journal.take. The caller must hold the gate of each indexer in list.
 func (e *Engine) openView(limit int, whole bool, list ...*indexer) *fsm.PinnedState {
 	for _, x := range list {
 		x.stale.takeFound()

@@ -167,8 +167,8 @@ func (e *Engine) shed() {
 	}
 }
 
-// restoreSize reserves the size that the indexes had before the restart, until they have caught up with the cluster.
-func (e *Engine) restoreSize() {
+// reserveSavedSize reserves the size that the indexes had before the restart, until they have caught up with the cluster.
+func (e *Engine) reserveSavedSize() {
 	var bytes int64
 	err := e.files.read(e.files.sizePath(), func(r io.Reader) error {
 		_, err := fmt.Fscan(r, &bytes)

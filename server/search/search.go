@@ -110,7 +110,7 @@ func New(cfg Config) *Engine {
 	e.cursors = newCursors(cfg, e.unreservedRoom)
 	if cfg.Dir != "" && len(e.files.list()) > 0 {
 		e.files.rekey()
-		e.restoreSize()
+		e.reserveSavedSize()
 		e.Go(e.pruneFiles)
 	}
 	e.serveGroups()

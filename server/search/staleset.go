@@ -41,7 +41,8 @@ func (s *keySet) drain(yield func(key string) bool) {
 }
 
 // A staleSet lists where an index may differ from its latest view. Everywhere else, the two agree. It holds only the keys
-// that are about to be indexed. The others wait in the journal and the walker, which all indexes share.
+// that are about to be indexed. It takes further changed keys from the journal, and further existing keys from the
+// walker's scan of the keyspace. All indexes share the journal and the walker.
 type staleSet struct {
 	journal *journal
 	walker  *walker

@@ -57,7 +57,8 @@ func (l *Local) Run(ctx context.Context, b LocalBatch) (err error) {
 	return err
 }
 
-// counted adds each command to the statistics, apart from the first, which capture counts.
+// counted returns an iterator that also adds the commands to Stats.Commands. It skips the first command, because
+// Session.capture adds 1 for every call.
 func (l *Local) counted(commands iter.Seq2[[][]byte, error]) iter.Seq2[[][]byte, error] {
 	return func(yield func([][]byte, error) bool) {
 		n := int64(0)

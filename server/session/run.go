@@ -109,7 +109,7 @@ func (s *Session) ReadAt(l api.Level, args [][]byte) error {
 	s.SetLevel(l)
 	s.wrapped = true
 	defer func() { s.wrapped = false }()
-	if s.dispatch(args); !s.batch.Parked() { // a parked command has already been flushed
+	if s.dispatch(args); !s.batch.Blocked() { // a blocked command has already been flushed
 		s.batch.Flush()
 	}
 	return nil

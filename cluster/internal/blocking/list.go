@@ -236,7 +236,7 @@ func complete(all []result) {
 // keeps its position.
 func (l *List) Finish(ws []*Waiter, reply func(i int) []byte) {
 	l.resolve(ws, func(i int, w *Waiter) (done bool, _ result) {
-		w.urgent, w.Commands[0].Postponed = w.Commands[0].Postponed && !w.Parked, false
+		w.urgent, w.Commands[0].Postponed = w.Commands[0].Postponed && !w.Blocked, false
 		r := reply(i)
 		return len(r) > 0, result{w, r, nil}
 	})

@@ -57,7 +57,7 @@ func (p *picker) take(w *Waiter, afterWrites bool) bool {
 	if len(p.taken) == maxPicked || len(p.taken) > 0 && w.Size > p.bytes {
 		return false
 	}
-	w.state, w.Parked = inFlight, afterWrites
+	w.state, w.Blocked = inFlight, afterWrites
 	p.taken = append(p.taken, w)
 	p.bytes -= w.Size
 	if w.want.To != nil {

@@ -265,7 +265,7 @@ func (f *Follower) Claim(b *entry.Batch, term uint64) (writers []*resp.Writer) {
 		if logged.System { // last chunk of a large proposal
 			logged.Whole, logged.Client = &g.ps[i].Proposal, own.Client
 		} else {
-			own.Waits, own.Parked = logged.Waits, logged.Parked
+			own.Waits, own.Blocked = logged.Waits, logged.Blocked
 			*logged = own
 		}
 	}

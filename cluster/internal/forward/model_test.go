@@ -153,7 +153,7 @@ func (w *world) appendLocked(qs []*queued) (replies []string) {
 	b, e := entry.Batch{Version: feature.Newest}, logged{term: w.term}
 	for _, q := range qs {
 		p, reply := q.Proposal.Proposal, ""
-		if len(p.Commands) > 0 && p.Ticket.Term == w.term && !p.Parked {
+		if len(p.Commands) > 0 && p.Ticket.Term == w.term && !p.Blocked {
 			reply = name(&p)
 			w.effects = append(w.effects, reply)
 		}
@@ -179,9 +179,9 @@ func (n *node) proposeLocked(ts *callbacks, known bool) {
 		if n.rand.IntN(2) == 0 {
 			return false
 		}
-		q.Waits, q.Parked = true, n.rand.IntN(2) == 0
+		q.Waits, q.Blocked = true, n.rand.IntN(2) == 0
 		qs = append(qs, q)
-		return !known || !q.Parked && q.Ticket.Term == n.term
+		return !known || !q.Blocked && q.Ticket.Term == n.term
 	})
 	waiters, taken := len(qs), min(1+n.rand.IntN(4), len(n.queue))
 	qs, n.queue = append(qs, n.queue[:taken]...), n.queue[taken:]

@@ -101,7 +101,7 @@ func (f *Inflight) leasesValid() bool {
 
 // add records that f is in flight. It must be called before f.data is passed to Raft.
 func (o *Outbox) add(f *Inflight) {
-	if o.Waiters.Any() && o.parkChains(f.batch.Proposals) {
+	if o.Waiters.Any() && o.blockChains(f.batch.Proposals) {
 		f.data = entry.Append(make([]byte, 0, len(f.data)), &f.batch)
 	}
 	o.mu.Lock()
@@ -109,16 +109,16 @@ func (o *Outbox) add(f *Inflight) {
 	o.inflight = append(o.inflight, f)
 }
 
-// parkChains sets Parked on the proposals of chains that could take data ahead of a blocked client, which happens if the
+// blockChains sets Blocked on the proposals of chains that could take data ahead of a blocked client, which happens if the
 // entry does not hold that client's command. It reports whether there were any.
-func (o *Outbox) parkChains(ps []entry.Proposal) (parked bool) {
+func (o *Outbox) blockChains(ps []entry.Proposal) (blocked bool) {
 	for i := range ps {
 		if p := &ps[i]; p.Chain != 0 {
-			o.state.Machine.Takes(p, func(db int, key []byte) { p.Parked = p.Parked || o.Waiters.Contended(db, key) })
-			parked = parked || p.Parked
+			o.state.Machine.Takes(p, func(db int, key []byte) { p.Blocked = p.Blocked || o.Waiters.Contended(db, key) })
+			blocked = blocked || p.Blocked
 		}
 	}
-	return parked
+	return blocked
 }
 
 // takeIf removes and returns the oldest entry in flight that matches, or nil.

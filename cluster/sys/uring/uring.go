@@ -1,6 +1,6 @@
 // Package uring writes files asynchronously. Waiting for the disk in a system call costs several
 // context switches, because the Go scheduler hands the P to another thread. With io_uring the
-// goroutine parks in the netpoller instead, as it would for a socket. Where io_uring is forbidden, a
+// goroutine waits in the netpoller instead, as it would for a socket. Where io_uring is forbidden, a
 // worker thread takes the place of the kernel's.
 package uring
 

@@ -52,7 +52,7 @@ const stepOverhead = 1 << 10
 const offlineHint = "such a key can only be loaded into a new cluster, with raftkv restore --node-id"
 
 // key returns the command that stores the key in r. ok is false if the key is skipped. For a part of a
-// long value, the command only serves to check and measure that part; see router.putPart.
+// long value, the command only serves to check and measure that part; see fanout.putPart.
 func (c *converter) key(r *rdb.Record) (_ importstep.Command, ok bool) {
 	if r.Part != rdb.Whole && r.Value == nil || !c.accept(r) {
 		return importstep.Command{}, false

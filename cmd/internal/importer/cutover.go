@@ -33,7 +33,7 @@ func (g *replicaGroup) cutOver(ctx context.Context) error {
 	if err := g.checkScripts(fences); err != nil {
 		return err
 	}
-	closer, err := newRouter(context.WithoutCancel(ctx), g.To, g.out, "")
+	closer, err := newFanout(context.WithoutCancel(ctx), g.To, g.out, "")
 	if err != nil {
 		return err
 	}
@@ -45,14 +45,14 @@ func (g *replicaGroup) cutOver(ctx context.Context) error {
 	if err := g.drain(ctx, fences); err != nil {
 		return g.abortCutOver(fences, cmp.Or(context.Cause(ctx), err))
 	}
-	var routers []*router
+	var fanouts []*fanout
 	for _, s := range g.followers {
 		s.closing.Store(true)
-		routers = append(routers, s.w)
+		fanouts = append(fanouts, s.w)
 	}
 	report := g.comparisonReport()
 	g.lost, g.unchecked = g.describeLosses(report), report.Unchecked
-	return g.finish(closer, routers, fences, start)
+	return g.finish(closer, fanouts, fences, start)
 }
 
 // drain stops writes on the source and waits until the cluster has stored the last write. It waits
@@ -153,8 +153,8 @@ func describeLosses(skipped, failed int64, failure string) (text string) {
 
 // finish opens the cluster for writes. From here on the fences stay in place even after an error,
 // because a RAFT.IMPORT CLOSE that got no reply may still have been applied.
-func (l *Live) finish(closer *router, routers []*router, fences []*fence, start time.Time) (err error) {
-	for _, w := range routers {
+func (l *Live) finish(closer *fanout, fanouts []*fanout, fences []*fence, start time.Time) (err error) {
+	for _, w := range fanouts {
 		if err == nil {
 			err = closer.closeImport(w)
 		}

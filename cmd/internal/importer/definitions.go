@@ -16,7 +16,7 @@ import (
 
 // sendIndexes sends the definitions of search indexes in r, if it has any. They replace those of the same names.
 // The terms of spelling dictionaries are added to the existing ones.
-func (c *converter) sendIndexes(w *router, r *rdb.Record) error {
+func (c *converter) sendIndexes(w *fanout, r *rdb.Record) error {
 	for _, x := range c.indexesIn(r) {
 		if err := w.putDefinition(c.defineIndex(x, true)); err != nil {
 			return err
@@ -53,10 +53,10 @@ func (c *converter) defineIndex(x indexes.Index, replace bool) [][]string {
 	return commands
 }
 
-func (w *router) putDefinition(commands [][]string) error {
-	err := w.flushKeys()
+func (f *fanout) putDefinition(commands [][]string) error {
+	err := f.flushKeys()
 	for i := 0; i < len(commands) && err == nil; i++ {
-		err = w.home().put(importstep.Command{Args: schema.Args(commands[i])})
+		err = f.home().put(importstep.Command{Args: schema.Args(commands[i])})
 	}
 	return err
 }

@@ -64,7 +64,7 @@ type Load struct {
 	OnLoaded func(line string)
 
 	out       *reporter
-	w         *router
+	w         *fanout
 	conv      converter
 	size      int64     // total size of the input, or 0 if unknown
 	targets   targets   // set by the checks of a running cluster
@@ -102,7 +102,7 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 			return fmt.Errorf("%s: %w; nothing was changed", name, err)
 		}
 		defer done()
-		in, l.conv.sharded = rewound, l.conv.sharded || l.targets.sharded() // a dry run's router leads elsewhere
+		in, l.conv.sharded = rewound, l.conv.sharded || l.targets.sharded() // a dry run's fanout leads elsewhere
 	}
 	buffered := bufio.NewReaderSize(in, fileBuffer)
 	if l.Flush && l.targets.sharded() && holdsOneGroup(buffered) {
@@ -179,7 +179,7 @@ func (l *Load) connect(ctx context.Context, name string) (err error) {
 	if l.DryRun && l.Scratch == nil {
 		to = dryRunDestination(&l.memory)
 	}
-	l.w, err = newRouter(ctx, to, l.out, name[:min(len(name), system.MaxImportText)])
+	l.w, err = newFanout(ctx, to, l.out, name[:min(len(name), system.MaxImportText)])
 	l.w.beginKeys(sortWindow())
 	l.conv.sharded = err == nil && l.w.sharded()
 	return err

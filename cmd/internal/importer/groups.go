@@ -111,20 +111,20 @@ func memberAddresses(status resp.Value) (addresses []string) {
 const spreadTimeout = time.Minute
 
 // awaitFunctions waits until each group with an open import has the functions of the home group.
-func (r *router) awaitFunctions() error {
-	if !r.sharded() {
+func (f *fanout) awaitFunctions() error {
+	if !f.sharded() {
 		return nil
 	}
 	var revision int64 // of the home group's common state
 	deadline := time.Now().Add(spreadTimeout)
-	return r.each(func(g *route) error {
+	return f.each(func(g *route) error {
 		for ; ; sleep.For(g.ctx, retryInterval) {
 			list, err := g.do("LIST")
 			if err != nil || len(list.Elems) == 0 {
 				return err
 			}
 			switch has := intField(list.Elems[0], "common"); {
-			case g == r.home():
+			case g == f.home():
 				revision = has
 				return nil
 			case has >= revision:

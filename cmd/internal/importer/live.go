@@ -42,9 +42,9 @@ type Live struct {
 	lost    string // description of the loss accepted under AllowLoss
 	// unchecked lists what the cut-over could not check, and why.
 	unchecked []string
-	// unused holds the routers of an import that this process started but that has not modified the
+	// unused holds the fanouts of an import that this process started but that has not modified the
 	// cluster yet; see releaseUnused.
-	unused []*router
+	unused []*fanout
 }
 
 // reshardPollInterval is how often a resharding source is checked for completion.
@@ -103,14 +103,14 @@ const releaseTimeout = 10 * time.Second
 // releaseUnused closes the import if it has not modified the cluster. It reports whether the import
 // was closed.
 func (l *Live) releaseUnused(ctx context.Context) bool {
-	if len(l.unused) == 0 || slices.ContainsFunc(l.unused, (*router).hasSentStep) {
+	if len(l.unused) == 0 || slices.ContainsFunc(l.unused, (*fanout).hasSentStep) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	closer, err := newRouter(ctx, l.To, l.out, "")
+	closer, err := newFanout(ctx, l.To, l.out, "")
 	defer closer.disconnect()
-	for _, w := range slices.Backward(l.unused) { // a later router may have replaced an earlier router of the same name
+	for _, w := range slices.Backward(l.unused) { // a later fanout may have replaced an earlier fanout of the same name
 		if err == nil {
 			err = closer.closeImport(w)
 		}
@@ -137,45 +137,45 @@ func (l *Live) copy(ctx context.Context, s *source) error {
 }
 
 // open starts or takes over the named imports, and closes all other exclusive imports.
-func (l *Live) open(ctx context.Context, s *source, mode system.ImportMode, names []string) (routers []*router, err error) {
+func (l *Live) open(ctx context.Context, s *source, mode system.ImportMode, names []string) (fanouts []*fanout, err error) {
 	defer func() {
 		if err != nil {
-			disconnectAll(routers)
+			disconnectAll(fanouts)
 		}
 	}()
 	for _, name := range names {
-		w, err := newRouter(ctx, l.To, l.out, name)
+		w, err := newFanout(ctx, l.To, l.out, name)
 		if err != nil {
-			return routers, err
+			return fanouts, err
 		}
-		routers = append(routers, w)
+		fanouts = append(fanouts, w)
 	}
-	earlier, err := routers[0].exclusiveImports()
+	earlier, err := fanouts[0].exclusiveImports()
 	if err == nil {
 		err = l.checkSafeToStart(ctx, s, earlier)
 	}
-	if slices.ContainsFunc(l.unused, (*router).hasSentStep) {
+	if slices.ContainsFunc(l.unused, (*fanout).hasSentStep) {
 		l.unused = nil
 	} else if err == nil && (len(earlier) == 0 || len(l.unused) > 0) {
-		l.unused = append(l.unused, routers...)
+		l.unused = append(l.unused, fanouts...)
 	}
-	for _, w := range routers {
+	for _, w := range fanouts {
 		if err == nil {
 			err = w.open(mode, l.Flush)
 			l.opened = l.opened || err == nil
 		}
 	}
 	if err != nil {
-		return routers, err
+		return fanouts, err
 	}
-	l.learnVersion(routers[0])
+	l.learnVersion(fanouts[0])
 	// Close abandoned imports, since a later run could not trust their positions.
-	closer, err := newRouter(ctx, l.To, l.out, "")
+	closer, err := newFanout(ctx, l.To, l.out, "")
 	defer closer.disconnect()
 	if err == nil {
 		err = closer.forceClose(slices.DeleteFunc(earlier, func(name string) bool { return slices.Contains(names, name) }))
 	}
-	return routers, err
+	return fanouts, err
 }
 
 // checkSafeToStart rejects an import that would destroy data by accident. earlier lists the imports
@@ -203,8 +203,8 @@ func unfinishedImportError(name string) error {
 	return fmt.Errorf("the cluster has an unfinished import from %q: --flush replaces it and its keys", name)
 }
 
-func disconnectAll(routers []*router) {
-	for _, w := range routers {
+func disconnectAll(fanouts []*fanout) {
+	for _, w := range fanouts {
 		w.disconnect()
 	}
 }
@@ -217,14 +217,14 @@ func (l *Live) replicate(ctx context.Context, s *source) error {
 	}
 	following, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	routers, err := l.open(following, s, system.ReplicaImport, names)
+	fanouts, err := l.open(following, s, system.ReplicaImport, names)
 	if err != nil {
 		return err
 	}
 	l.adoptSeriesSettings(following, s)
 	g := &replicaGroup{Live: l, source: s, statusLog: rate.Sometimes{Interval: logInterval}}
 	var running sync.WaitGroup
-	for i, w := range routers {
+	for i, w := range fanouts {
 		r := newReplica(s, s.masters[i], w, l.out)
 		r.support, r.mayShrink = l.support, l.Flush
 		r.comparison = newComparison(r, l.CutOver)
@@ -241,14 +241,14 @@ func (l *Live) replicate(ctx context.Context, s *source) error {
 	}
 	stop(nil)
 	running.Wait()
-	disconnectAll(routers)
+	disconnectAll(fanouts)
 	return err
 }
 
 // Abort closes all imports that block writes to the cluster. The keys imported so far are kept.
 func Abort(ctx context.Context, to Destination, out io.Writer) error {
 	report := newReporter(out)
-	w, err := newRouter(ctx, to, report, "")
+	w, err := newFanout(ctx, to, report, "")
 	if err != nil {
 		return err
 	}

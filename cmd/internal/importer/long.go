@@ -62,20 +62,20 @@ type longValue struct {
 var errCorruptPart = errors.New("its value is corrupt")
 
 // putPart sends a part of a long value. With ifAbsent, an existing key is kept.
-func (r *router) putPart(rec *rdb.Record, conv *converter, ifAbsent bool) (err error) {
+func (f *fanout) putPart(rec *rdb.Record, conv *converter, ifAbsent bool) (err error) {
 	if rec.Part == rdb.FirstPart && conv.accept(rec) {
-		if r.long, err = r.ownerOf(rec.Key).beginLong(rec, conv.scratchDir); err != nil {
+		if f.long, err = f.ownerOf(rec.Key).beginLong(rec, conv.scratchDir); err != nil {
 			return err
 		}
 	}
-	v := r.long
+	v := f.long
 	if v == nil { // skipped
 		return nil
 	}
 	if err = v.add(rec); err == nil && rec.Part != rdb.LastPart {
 		return nil
 	}
-	r.dropLong()
+	f.dropLong()
 	switch err {
 	case nil:
 		return v.finish(rec, ifAbsent)
@@ -87,11 +87,11 @@ func (r *router) putPart(rec *rdb.Record, conv *converter, ifAbsent bool) (err e
 }
 
 // dropLong forgets the value that putPart was sending, if any.
-func (r *router) dropLong() {
-	if r.long != nil && r.long.nodes != nil {
-		r.long.nodes.close()
+func (f *fanout) dropLong() {
+	if f.long != nil && f.long.nodes != nil {
+		f.long.nodes.close()
 	}
-	r.long = nil
+	f.long = nil
 }
 
 func (g *route) beginLong(rec *rdb.Record, scratchDir string) (v *longValue, err error) {

@@ -28,7 +28,7 @@ func NewProbe(ctx context.Context, a client.Address) (*Probe, error) {
 	}
 	p := &Probe{source: s}
 	p.pass.conv.out = newReporter(&p.report)
-	if p.pass.w, err = newRouter(ctx, dryRunDestination(new(int64)), p.pass.conv.out, "probe"); err != nil {
+	if p.pass.w, err = newFanout(ctx, dryRunDestination(new(int64)), p.pass.conv.out, "probe"); err != nil {
 		return nil, err
 	}
 	if err := p.pass.w.open(system.SharedImport, false); err != nil {

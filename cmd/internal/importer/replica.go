@@ -63,7 +63,7 @@ type replicaStatus struct {
 // replica replicates from one master. Source: valkey/src/replication.c:syncWithPrimary.
 type replica struct {
 	source  *source
-	w       *router
+	w       *fanout
 	out     *reporter
 	acks    *acker
 	support // of the cluster
@@ -89,7 +89,7 @@ type replica struct {
 	positions []position // as stored by each of w.routes
 }
 
-func newReplica(s *source, m master, w *router, out *reporter) *replica {
+func newReplica(s *source, m master, w *fanout, out *reporter) *replica {
 	w.restrict(m)
 	r := &replica{source: s, w: w, out: out, acks: newAcker(), positions: make([]position, len(w.routes))}
 	r.acks.exact.Store(s.raftID != "")

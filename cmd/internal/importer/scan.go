@@ -21,15 +21,15 @@ const scanWarning = "Copying repeatedly with SCAN, DUMP and RESTORE. While the s
 // scan repeatedly copies a source that does not support PSYNC.
 func (l *Live) scan(ctx context.Context, s *source) error {
 	l.out.printf("%s", scanWarning)
-	routers, err := l.open(ctx, s, system.ExclusiveImport, []string{s.seed.Host})
+	fanouts, err := l.open(ctx, s, system.ExclusiveImport, []string{s.seed.Host})
 	if err != nil {
 		return err
 	}
-	defer disconnectAll(routers)
+	defer disconnectAll(fanouts)
 	runIDs := make(map[string]bool)
 	for n := 1; ctx.Err() == nil; n++ {
 		start := time.Now()
-		p := &scanPass{Live: l, w: routers[0], conv: converter{out: l.out, support: l.support, sharded: routers[0].sharded()}}
+		p := &scanPass{Live: l, w: fanouts[0], conv: converter{out: l.out, support: l.support, sharded: fanouts[0].sharded()}}
 		if s, err = p.connect(ctx, s); err == nil {
 			err = p.checkRestarts(ctx, runIDs, l.Flush && len(runIDs) == 0)
 		}
@@ -111,7 +111,7 @@ func (p *scanPass) cutOver(ctx context.Context) (err error) {
 	for _, g := range p.w.routes {
 		g.ctx = context.WithoutCancel(ctx)
 	}
-	return p.finish(p.w, []*router{p.w}, raised, start)
+	return p.finish(p.w, []*fanout{p.w}, raised, start)
 }
 
 // checkUnchanged returns an error if a source without a fence may have changed, unless the loss is allowed. before and

@@ -19,7 +19,7 @@ import (
 // scanPass copies every key of a source once, then deletes the keys that the source no longer has.
 type scanPass struct {
 	*Live
-	w       *router
+	w       *fanout
 	conv    converter
 	masters []master
 	conns   []*client.Conn // parallel to masters

@@ -50,17 +50,17 @@ func (p *scanPass) countCopies(ctx context.Context, m master) (n int64, err erro
 // checkSourceKept returns errSourceShrank if a new copy of m would delete over half of the keys that were copied from it.
 // A test for an empty source would not do, because its clients start to refill it at once. fallback returns the number
 // of copied keys if this user may not ask the cluster for it.
-func (r *router) checkSourceKept(ctx context.Context, m master, fallback func() (int64, error)) error {
+func (f *fanout) checkSourceKept(ctx context.Context, m master, fallback func() (int64, error)) error {
 	var copied int64
 	left, err := countSourceKeys(ctx, m.address)
 	if err == nil {
-		if copied, err = r.countKeys(ctx, m.slots); isUnavailable(err) {
+		if copied, err = f.countKeys(ctx, m.slots); isUnavailable(err) {
 			copied, err = fallback()
 		}
 	}
 	switch {
 	case isUnavailable(err):
-		r.home().out.printf("Warning: cannot check whether %s has lost its data: %v.", m.address, err)
+		f.home().out.printf("Warning: cannot check whether %s has lost its data: %v.", m.address, err)
 	case err != nil:
 		return retryableError{err}
 	case left < copied/2:
@@ -81,8 +81,8 @@ func countSourceKeys(ctx context.Context, a client.Address) (int64, error) {
 }
 
 // countKeys sums route.countKeys over the groups.
-func (r *router) countKeys(ctx context.Context, slots []slotRange) (total int64, err error) {
-	err = r.each(func(g *route) error {
+func (f *fanout) countKeys(ctx context.Context, slots []slotRange) (total int64, err error) {
+	err = f.each(func(g *route) error {
 		n, err := g.countKeys(ctx, slots)
 		total += n
 		return err

@@ -129,14 +129,15 @@ func (t *target) readLimits(conn *client.Conn) error {
 	}
 	t.maxMemory, t.evicts = number("maxmemory"), info["maxmemory_policy"] != system.NoEviction
 	t.limit, t.limitName = t.maxMemory, "maxmemory"
-	t.lowerLimit(number("memory_capacity"), nodesMemory)
+	t.lowerLimit(number("memory_capacity"), nodeMemoryLimitName)
 	if t.evicts {
-		t.lowerLimit(number("memory_cache_size"), nodesMemory)
+		t.lowerLimit(number("memory_cache_size"), nodeMemoryLimitName)
 	}
 	return nil
 }
 
-const nodesMemory = "the nodes' memory"
+// nodeMemoryLimitName is what messages call a limit that comes from the nodes' memory, not from maxmemory.
+const nodeMemoryLimitName = "the nodes' memory"
 
 // lowerLimit adds a limit, which is none if it is 0.
 func (t *target) lowerLimit(limit int64, name string) {

@@ -102,7 +102,7 @@ func (t *target) checkResident() error {
 
 // tieringHint returns an addition to the error for data that exceeds t.limit, or "".
 func (t *target) tieringHint() string {
-	if t.limitName != nodesMemory || t.tier.fileResident > t.limit {
+	if t.limitName != nodeMemoryLimitName || t.tier.fileResident > t.limit {
 		return ""
 	}
 	return "; with --data-tiering yes, the nodes would keep most values on disk"

@@ -416,7 +416,7 @@ func (o *readOptions) claim(d delivery) (claimed []Pending) {
 		d.t.Spend(command.RankSteps + 2*command.LookupSteps)
 		if !d.s.Has(p.ID) {
 			d.t.Spend(3 * command.ChangeSteps)
-			d.g.Park(p)
+			d.g.MarkDangling(p)
 			continue
 		}
 		if o.quota != nil {

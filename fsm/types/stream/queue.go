@@ -26,16 +26,16 @@ const (
 
 	queueKeySize = 8 + rawIDSize
 
-	// parkedBit is set in the ticket of a pending entry whose stream entry is gone.
-	parkedBit = 1 << 63
+	// danglingBit is set in the ticket of a pending entry whose stream entry is gone.
+	danglingBit = 1 << 63
 
 	releasedPosition = 0
-	parkedPosition   = math.MaxUint64
+	danglingPosition = math.MaxUint64
 )
 
-// timePosition maps a delivery time to a position between releasedPosition and parkedPosition.
+// timePosition maps a delivery time to a position between releasedPosition and danglingPosition.
 func timePosition(ms int64) uint64 {
-	return min(max(uint64(ms)^1<<63, releasedPosition+1), parkedPosition-1)
+	return min(max(uint64(ms)^1<<63, releasedPosition+1), danglingPosition-1)
 }
 
 // Released reports whether the entry was given up with XNACK. It then has no consumer and no
@@ -44,8 +44,8 @@ func (p Pending) Released() bool { return p.consumer == noConsumer }
 
 func (p Pending) position() uint64 {
 	switch {
-	case p.ticket&parkedBit != 0:
-		return parkedPosition
+	case p.ticket&danglingBit != 0:
+		return danglingPosition
 	case p.Released():
 		return releasedPosition
 	}
@@ -67,13 +67,13 @@ func (g *Group) Released() int {
 	return g.queue.released
 }
 
-// EachReleased calls fn for every released entry in the order of release, except that parked
+// EachReleased calls fn for every released entry in the order of release, except that dangling
 // entries come last.
 func (g *Group) EachReleased(fn func(Pending)) {
 	if g.Released() == 0 {
 		return
 	}
-	for _, from := range [...]uint64{releasedPosition, parkedPosition} {
+	for _, from := range [...]uint64{releasedPosition, danglingPosition} {
 		g.queue.order.Ascend(from, func(pos uint64, r dict.Record) bool {
 			if p := g.queued(r); pos == from && p.Released() {
 				fn(p)
@@ -84,7 +84,7 @@ func (g *Group) EachReleased(fn func(Pending)) {
 }
 
 // Claimable returns the number of entries that are released or were last delivered at or before
-// deadline, excluding parked entries. The group must have a queue.
+// deadline, excluding dangling entries. The group must have a queue.
 func (g *Group) Claimable(deadline int64) int {
 	return g.queue.order.CountRange(releasedPosition, timePosition(deadline)+1)
 }
@@ -132,10 +132,10 @@ func (e Editor) Release(id ID, count int64) {
 	e.transfer(Pending{ID: id, Count: count, ticket: e.nextTicket()}, nil)
 }
 
-// Park moves a pending entry whose stream entry is gone to the end of the queue, so that claiming
-// skips it only once. It stays pending.
-func (e Editor) Park(p Pending) {
-	p.ticket |= parkedBit
+// MarkDangling moves a pending entry whose stream entry is gone to the end of the queue, so that
+// claiming skips it only once. It stays pending.
+func (e Editor) MarkDangling(p Pending) {
+	p.ticket |= danglingBit
 	e.store(p)
 }
 
@@ -146,7 +146,7 @@ func (e Editor) nextTicket() uint64 {
 		return 0
 	}
 	e.queue.lastTicket++
-	return e.queue.lastTicket &^ parkedBit
+	return e.queue.lastTicket &^ danglingBit
 }
 
 func (e Editor) enqueue(p Pending) {

@@ -33,7 +33,7 @@ func changeRefs(s *Stream, r *rand.Rand, now int64) {
 		g.Ack(id)
 	case 6:
 		if g.HasQueue() && g.Claimable(now) > 0 {
-			g.Park(g.NextClaimable())
+			g.MarkDangling(g.NextClaimable())
 		}
 	case 7:
 		switch r.IntN(8) {

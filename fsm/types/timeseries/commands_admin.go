@@ -32,15 +32,16 @@ func ruleKeys(f spec.KeyFlags) []spec.KeySpec {
 
 // find returns the series at key for reading.
 func find(v *keyspace.View, key []byte) (*Series, error) {
-	return required(keyspace.Find[*Series](v, key))
+	return seriesOrError(keyspace.Find[*Series](v, key))
 }
 
 // edit returns the series at key for writing.
 func edit(t *keyspace.Txn, key []byte) (*Series, error) {
-	return required(keyspace.Edit[*Series](t, key))
+	return seriesOrError(keyspace.Edit[*Series](t, key))
 }
 
-func required(s *Series, exists bool, err error) (*Series, error) {
+// seriesOrError converts the result of a lookup, in which a missing key or another type is an error.
+func seriesOrError(s *Series, exists bool, err error) (*Series, error) {
 	switch {
 	case err != nil:
 		return nil, errWrongType

@@ -111,7 +111,8 @@ func (s *Series) dropStaleRules(v *keyspace.View, key []byte) {
 	}
 }
 
-// sourceOf returns the source of the series at key and its rule, or nil if there is no link that counts.
+// sourceOf returns the series that is compacted into the series at key, and the rule that does so. It returns nil unless
+// both series name each other, or if the series at key has rules of its own.
 func (s *Series) sourceOf(v *keyspace.View, key []byte) (*Series, *rule) {
 	if s.links == nil || !s.links.hasSource || len(s.links.rules) > 0 {
 		return nil, nil

@@ -16,13 +16,13 @@ type blockingState struct {
 	enabled   bool
 	timeout   time.Duration  // 0 means forever
 	deadline  time.Time      // when it times out, however often it is retried; zero for never
-	parked    []api.Proposal // the command, while it is waiting
+	waiting   []api.Proposal // the command, while it is blocked
 	wrongType bool           // one of its keys had the wrong type before the wait
 	hadData   bool           // the command could be served when it arrived
 	attempts  int            // consecutive retries after a leader change
 }
 
-// FlushBlocking is like Flush, for a batch whose only item is a blocking command. If Parked reports
+// FlushBlocking is like Flush, for a batch whose only item is a blocking command. If Blocked reports
 // true afterwards, the caller must call BeginWait and then FinishWait, possibly on another
 // goroutine.
 func (b *Batch) FlushBlocking(timeout time.Duration) {
@@ -35,10 +35,10 @@ func (b *Batch) FlushBlocking(timeout time.Duration) {
 	b.Waiter.Recorded()
 }
 
-// Parked reports whether the batch holds a blocking command that has yet to be answered.
-func (b *Batch) Parked() bool { return b.blocking.parked != nil }
+// Blocked reports whether the batch holds a blocking command that has yet to be answered.
+func (b *Batch) Blocked() bool { return b.blocking.waiting != nil }
 
-func (b *Batch) park(ps []api.Proposal) {
+func (b *Batch) markBlocked(ps []api.Proposal) {
 	if b.refuseIfDiverged() {
 		return
 	}
@@ -50,7 +50,7 @@ func (b *Batch) park(ps []api.Proposal) {
 	b.mark = 0
 	b.memory.Release() // the command may wait for days, and can only move existing data, not add any
 	b.showBlocked(it)
-	b.blocking.parked, *b.scratch = ps, scratch{} // the log may refer to the command after a cancellation
+	b.blocking.waiting, *b.scratch = ps, scratch{} // the log may refer to the command after a cancellation
 	b.blocking.wrongType = b.writes && b.blocking.timeout > 0 && b.cfg.Machine.HasWrongType(&ps[0].Proposal)
 	b.blocking.hadData = b.writes && b.canServe(&ps[0].Proposal)
 }
@@ -63,13 +63,13 @@ func (b *Batch) showBlocked(it *item) {
 	it.monitored = true
 }
 
-// BeginWait registers the parked command with the leader.
+// BeginWait registers the blocked command with the leader.
 func (b *Batch) BeginWait() {
 	wait, settled := b.items[0].newWait(), make(chan struct{})
 	wait.Settled = settled
 	b.Waiter.Begin(wait, b.blocking.timeout, func(served func()) (cancel func()) {
-		b.results.expect(b.blocking.parked, 0)
-		p := b.blocking.parked[0]
+		b.results.expect(b.blocking.waiting, 0)
+		p := b.blocking.waiting[0]
 		done := p.Done
 		p.Done = func(reply []byte, err error) {
 			done(reply, err)
@@ -82,7 +82,7 @@ func (b *Batch) BeginWait() {
 
 func (it *item) newWait() *block.Wait { return &block.Wait{Decl: it.decl, Args: it.args, DB: it.db} }
 
-// FinishWait blocks until the parked command's wait ends, and answers the command.
+// FinishWait blocks until the blocked command's wait ends, and answers the command.
 func (b *Batch) FinishWait() {
 	var reason block.Reason
 	var wait *block.Wait
@@ -99,8 +99,8 @@ func (b *Batch) FinishWait() {
 			waiting = b.retryWait(wait, &reason)
 		}
 	}
-	if b.Parked() {
-		b.unpark(reason, wait.HungUp())
+	if b.Blocked() {
+		b.answerBlocked(reason, wait.HungUp())
 	}
 	b.finish()
 	b.Waiter.Recorded()
@@ -108,7 +108,7 @@ func (b *Batch) FinishWait() {
 
 // retryWait restarts a wait that failed because the leader or the ACL changed, for the rest of its
 // timeout. It reports whether the command is waiting again. If it is not, the caller must write the
-// reply, unless retryWait has already done so and the batch is no longer parked.
+// reply, unless retryWait has already done so and the batch is no longer blocked.
 func (b *Batch) retryWait(wait *block.Wait, reason *block.Reason) (waiting bool) {
 	state, r := &b.blocking, &b.results.list[0]
 	if !isStaleView(r.err) || !b.Route.ForwardsWrites() {
@@ -128,7 +128,7 @@ func (b *Batch) retryWait(wait *block.Wait, reason *block.Reason) (waiting bool)
 		r.err = err
 		return false
 	}
-	p := &state.parked[0]
+	p := &state.waiting[0]
 	if p.Forward && p.Users < b.cfg.Users.Revision() { // however often the users change, the client keeps waiting
 		state.attempts = 0
 	}
@@ -145,16 +145,16 @@ func (b *Batch) retryWait(wait *block.Wait, reason *block.Reason) (waiting bool)
 	}
 	b.items[0].args = p.Commands[0].Args // keep the ID that "$" was resolved to
 	b.results.reset()
-	state.parked, state.enabled = nil, true
+	state.waiting, state.enabled = nil, true
 	b.writeReplies(b.readOne)
 	state.enabled = false
 	return false
 }
 
-// unpark answers the parked command after its wait.
-func (b *Batch) unpark(reason block.Reason, hungUp bool) {
-	ps := b.blocking.parked
-	b.blocking.parked = nil
+// answerBlocked answers the blocked command after its wait.
+func (b *Batch) answerBlocked(reason block.Reason, hungUp bool) {
+	ps := b.blocking.waiting
+	b.blocking.waiting = nil
 	switch r := &b.results.list[0]; {
 	case r.err == nil && len(r.reply) == 0:
 		b.results.reset()
@@ -179,7 +179,7 @@ func (b *Batch) unpark(reason block.Reason, hungUp bool) {
 		}
 		b.writeReplies(func(it *item) { b.replyUnserved(it, reason) })
 	case isLeaderUnavailable(r.err):
-		b.redirectParked()
+		b.redirectBlocked()
 	default:
 		b.replyWithResults()
 	}
@@ -205,9 +205,9 @@ func isLeaderUnavailable(err error) bool {
 	return isStaleView(err) || errors.Is(err, api.ErrNoLeader) || errors.Is(err, api.ErrShutdown) || errors.Is(err, api.ErrRemoved)
 }
 
-// redirectParked ends a wait on a node that has lost leadership. A client that understands REDIRECT
+// redirectBlocked ends a wait on a node that has lost leadership. A client that understands REDIRECT
 // is sent to the new leader; any other client is disconnected.
-func (b *Batch) redirectParked() {
+func (b *Batch) redirectBlocked() {
 	if b.Route.RedirectsEnabled() {
 		if _, err := b.readBarrier(false); isNotLeader(err) { // waits for the election
 			b.results.reset()

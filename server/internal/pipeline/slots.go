@@ -218,7 +218,7 @@ func (b *Batch) settleApplied() (pending []*item, failed bool) {
 	return pending, failed
 }
 
-// waitUnserved reports whether the parked command's wait has ended because of its slot.
+// waitUnserved reports whether the blocked command's wait has ended because of its slot.
 func (b *Batch) waitUnserved() bool {
 	return errors.Is(b.results.list[0].err, fsm.ErrUnserved) || b.unserved(&b.items[0])
 }
@@ -227,12 +227,12 @@ func (b *Batch) waitUnserved() bool {
 func (b *Batch) retryUnservedWait(wait *block.Wait, reason *block.Reason) (waiting bool) {
 	state := &b.blocking
 	b.results.list[0] = result{} // nothing was consumed
-	state.parked[0].Commands[0].Unserved = false
+	state.waiting[0].Commands[0].Unserved = false
 	if *reason != block.Served {
 		return false
 	}
 	if b.placeItems(); b.items[0].outcome != nil {
-		b.items[0].proposed, state.parked, state.enabled = state.parked[0].Commands, nil, true
+		b.items[0].proposed, state.waiting, state.enabled = state.waiting[0].Commands, nil, true
 		b.writeReplies(b.replyWithOutcome)
 		state.enabled = false
 		return false

@@ -79,7 +79,8 @@ func (l *Link) handleRun(ctx context.Context, c Change) ([]byte, error) {
 		return reply, nil
 	}
 	reply, err := l.Execute(ctx, api.Caller{Proto: 2}, slices.Concat(c.Condition, c.Prefix, c.Args))
-	if errors.Is(err, api.ErrDiskFull) { // as an error, it would reach the caller without its code
+	if errors.Is(err, api.ErrDiskFull) {
+		// Return an error reply. A Go error would reach the calling node as plain text, without the RESP error code.
 		return []byte("-" + resp.ErrDiskFull + "\r\n"), nil
 	}
 	if err != nil || replyError(reply) != nil {

@@ -19,9 +19,9 @@ import (
 // minute after the last step of a shared import.
 const keepAliveInterval = 10 * time.Second
 
-// router runs one import in every group of the destination, and sends each command to the owner of
+// A fanout runs one import in every group of the destination, and sends each command to the owner of
 // its keys. It is not safe for concurrent use.
-type router struct {
+type fanout struct {
 	name, owner string
 	routes      []*route // the home group is first
 	owners      []*route // by slot; set by open if the destination is sharded
@@ -39,13 +39,13 @@ type route struct {
 	ahead bool
 }
 
-// newRouter connects to all groups, without retrying. After an error, it is only valid to disconnect.
-func newRouter(ctx context.Context, to Destination, out *reporter, name string) (r *router, err error) {
-	r = &router{name: name, owner: rand.Text(), keptAlive: time.Now()}
+// newFanout connects to all groups, without retrying. After an error, it is only valid to disconnect.
+func newFanout(ctx context.Context, to Destination, out *reporter, name string) (f *fanout, err error) {
+	f = &fanout{name: name, owner: rand.Text(), keptAlive: time.Now()}
 	connect := func(group string, to Destination) error {
 		w, err := newWriter(ctx, to, out, name)
-		w.owner, w.group = r.owner, group
-		r.routes = append(r.routes, &route{writer: w})
+		w.owner, w.group = f.owner, group
+		f.routes = append(f.routes, &route{writer: w})
 		return w.inGroup(err)
 	}
 	var groups []Group
@@ -59,24 +59,24 @@ func newRouter(ctx context.Context, to Destination, out *reporter, name string) 
 		err = connect(groups[i].Name, groups[i].Cluster)
 	}
 	if err != nil {
-		r.disconnect()
+		f.disconnect()
 	}
-	return r, err
+	return f, err
 }
 
 // disconnect closes the connections but leaves the import open.
-func (r *router) disconnect() {
-	r.dropLong()
-	for _, g := range r.routes {
+func (f *fanout) disconnect() {
+	f.dropLong()
+	for _, g := range f.routes {
 		g.disconnect()
 	}
 }
 
-func (r *router) sharded() bool { return r.routes[0].group != "" }
+func (f *fanout) sharded() bool { return f.routes[0].group != "" }
 
 // each calls fn for one group after the other, up to the first error.
-func (r *router) each(fn func(*route) error) error {
-	for _, g := range r.routes {
+func (f *fanout) each(fn func(*route) error) error {
+	for _, g := range f.routes {
 		if err := fn(g); err != nil {
 			return err
 		}
@@ -86,9 +86,9 @@ func (r *router) each(fn func(*route) error) error {
 
 // open starts the import or takes it over, and learns the owner of each slot. force permits a
 // non-empty cluster.
-func (r *router) open(mode system.ImportMode, force bool) error {
+func (f *fanout) open(mode system.ImportMode, force bool) error {
 	var started []*route // the groups in which the import was not open before
-	err := r.each(func(g *route) error {
+	err := f.each(func(g *route) error {
 		var earlier []string
 		var err error
 		if mode != system.SharedImport { // a file import must work without permission to list
@@ -100,17 +100,17 @@ func (r *router) open(mode system.ImportMode, force bool) error {
 		if err != nil {
 			return err
 		}
-		if !slices.Contains(earlier, r.name) {
+		if !slices.Contains(earlier, f.name) {
 			started = append(started, g)
 		}
 		return g.readSlots()
 	})
-	if err == nil && r.sharded() {
-		err = r.assignSlots()
+	if err == nil && f.sharded() {
+		err = f.assignSlots()
 	}
 	if err != nil {
 		for _, g := range slices.Backward(started) {
-			err = errors.Join(err, g.closeImport(r.name, r.owner))
+			err = errors.Join(err, g.closeImport(f.name, f.owner))
 		}
 	}
 	return err
@@ -133,35 +133,35 @@ func (g *route) readSlots() error {
 
 // assignSlots checks that each slot has one owner. It ends the import in groups that will receive no keys,
 // because they may be removed at any time.
-func (r *router) assignSlots() error {
-	r.owners = make([]*route, resp.Slots)
+func (f *fanout) assignSlots() error {
+	f.owners = make([]*route, resp.Slots)
 	claims := 0
-	for _, g := range r.routes {
+	for _, g := range f.routes {
 		for _, s := range g.slots {
 			for slot := s.first; slot <= s.last; slot++ {
-				r.owners[slot] = g
+				f.owners[slot] = g
 				claims++
 			}
 		}
 	}
-	if claims != resp.Slots || slices.Contains(r.owners, nil) {
+	if claims != resp.Slots || slices.Contains(f.owners, nil) {
 		return errors.New("cannot find the owner of every slot: check that this user may run RAFT.GROUP LIST and that it shows all groups as active, then rerun this command")
 	}
-	for _, g := range r.routes[1:] {
+	for _, g := range f.routes[1:] {
 		if len(g.slots) == 0 {
-			if err := g.closeImport(r.name, r.owner); err != nil {
+			if err := g.closeImport(f.name, f.owner); err != nil {
 				return err
 			}
 		}
 	}
-	r.restrict(master{slots: allSlots})
+	f.restrict(master{slots: allSlots})
 	return nil
 }
 
 // restrict disconnects from the groups that get neither keys nor functions from m.
-func (r *router) restrict(m master) {
-	home := r.routes[0]
-	r.routes = slices.DeleteFunc(r.routes, func(g *route) bool {
+func (f *fanout) restrict(m master) {
+	home := f.routes[0]
+	f.routes = slices.DeleteFunc(f.routes, func(g *route) bool {
 		needed := len(intersect(g.slots, m.slots)) > 0 || g == home && m.ownsSlotZero()
 		if !needed {
 			g.disconnect()
@@ -176,11 +176,11 @@ var errHalfClosed = errors.New("an import was interrupted while it was being cut
 // exclusiveImports returns the names of the open imports that block writes to any group. Imports are
 // opened and closed in the home group first. If only other groups are blocked, the home group may
 // therefore have accepted writes, and the names come with errHalfClosed.
-func (r *router) exclusiveImports() (names []string, err error) {
+func (f *fanout) exclusiveImports() (names []string, err error) {
 	homeBlocked := false
-	err = r.each(func(g *route) error {
+	err = f.each(func(g *route) error {
 		own, err := g.exclusiveImports()
-		names, homeBlocked = append(names, own...), homeBlocked || g == r.routes[0] && len(own) > 0
+		names, homeBlocked = append(names, own...), homeBlocked || g == f.routes[0] && len(own) > 0
 		return err
 	})
 	if err == nil && len(names) > 0 && !homeBlocked {
@@ -190,31 +190,31 @@ func (r *router) exclusiveImports() (names []string, err error) {
 	return slices.Compact(names), err
 }
 
-// closeImport closes the import owned by the given router, which may be r itself.
-func (r *router) closeImport(other *router) error {
-	return r.each(func(g *route) error { return g.closeImport(other.name, other.owner) })
+// closeImport closes the import owned by the given fanout, which may be f itself.
+func (f *fanout) closeImport(other *fanout) error {
+	return f.each(func(g *route) error { return g.closeImport(other.name, other.owner) })
 }
 
 // abandon closes the import without waiting for its pending steps.
-func (r *router) abandon() error {
-	for _, g := range r.routes {
+func (f *fanout) abandon() error {
+	for _, g := range f.routes {
 		g.disconnect()
 		g.calls, g.size = nil, 0
 	}
-	return r.closeImport(r)
+	return f.closeImport(f)
 }
 
 // forceClose closes the named imports regardless of their owners.
-func (r *router) forceClose(names []string) error {
-	return r.each(func(g *route) error { return g.forceClose(names) })
+func (f *fanout) forceClose(names []string) error {
+	return f.each(func(g *route) error { return g.forceClose(names) })
 }
 
-func (r *router) hasSentStep() bool { return slices.ContainsFunc(r.routes, (*route).hasSentStep) }
+func (f *fanout) hasSentStep() bool { return slices.ContainsFunc(f.routes, (*route).hasSentStep) }
 
 // clear deletes the keys in s and resets the import's positions.
-func (r *router) clear(s scope) error {
-	return r.each(func(g *route) error {
-		if err := r.keepAlive(); err != nil {
+func (f *fanout) clear(s scope) error {
+	return f.each(func(g *route) error {
+		if err := f.keepAlive(); err != nil {
 			return err
 		}
 		return g.clear(*g.share(s))
@@ -244,37 +244,37 @@ func intersect(a, b []slotRange) (both []slotRange) {
 }
 
 // home returns the group that takes functions and scripts.
-func (r *router) home() *route { return r.routes[0] }
+func (f *fanout) home() *route { return f.routes[0] }
 
-func (r *router) ownerOf(key []byte) *route {
-	if r.owners == nil {
-		return r.routes[0]
+func (f *fanout) ownerOf(key []byte) *route {
+	if f.owners == nil {
+		return f.routes[0]
 	}
-	return r.owners[resp.Slot(key)]
+	return f.owners[resp.Slot(key)]
 }
 
 // beginKeys discards held keys and resets the counts. The groups share window; see keyTally.
-func (r *router) beginKeys(window int) {
-	r.dropLong()
-	for _, g := range r.routes {
-		g.keys = keyTally{window: window / len(r.routes)}
+func (f *fanout) beginKeys(window int) {
+	f.dropLong()
+	for _, g := range f.routes {
+		g.keys = keyTally{window: window / len(f.routes)}
 	}
 }
 
 // putKey sends a command that stores the key in its first argument.
-func (r *router) putKey(c importstep.Command) error {
-	g := r.ownerOf(c.Args[1])
+func (f *fanout) putKey(c importstep.Command) error {
+	g := f.ownerOf(c.Args[1])
 	return g.keys.put(g.writer, c)
 }
 
 // flushKeys waits until all keys are applied. It must be called between putKey and any other command.
-func (r *router) flushKeys() error {
-	return r.each(func(g *route) error { return g.keys.flush(g.writer) })
+func (f *fanout) flushKeys() error {
+	return f.each(func(g *route) error { return g.keys.flush(g.writer) })
 }
 
 // keyCounts returns how many keys were passed to putKey, and how many of them were not rejected.
-func (r *router) keyCounts() (sent, accepted int64) {
-	for _, g := range r.routes {
+func (f *fanout) keyCounts() (sent, accepted int64) {
+	for _, g := range f.routes {
 		sent, accepted = sent+g.keys.sent, accepted+g.keys.accepted()
 	}
 	return sent, accepted
@@ -282,18 +282,18 @@ func (r *router) keyCounts() (sent, accepted int64) {
 
 // add appends a translated command to the next step of each group that it concerns. The error is a
 // *translate.Error.
-func (r *router) add(c importstep.Command, inMulti bool) (err error) {
-	if r.owners == nil {
-		r.routes[0].addReplayed(c, inMulti)
+func (f *fanout) add(c importstep.Command, inMulti bool) (err error) {
+	if f.owners == nil {
+		f.routes[0].addReplayed(c, inMulti)
 		return nil
 	}
-	r.parts, err = translate.Split(r.parts[:0], c.Args)
-	for _, part := range r.parts {
-		to := r.routes
+	f.parts, err = translate.Split(f.parts[:0], c.Args)
+	for _, part := range f.parts {
+		to := f.routes
 		if part.Slot == translate.HomeGroup {
 			to = to[:1]
 		} else if part.Slot != translate.EveryGroup {
-			to = r.owners[part.Slot:][:1]
+			to = f.owners[part.Slot:][:1]
 		}
 		for _, g := range to {
 			if c.Args = part.Args; !g.ahead {
@@ -304,11 +304,11 @@ func (r *router) add(c importstep.Command, inMulti bool) (err error) {
 	return err
 }
 
-func (r *router) full() bool { return slices.ContainsFunc(r.routes, (*route).full) }
+func (f *fanout) full() bool { return slices.ContainsFunc(f.routes, (*route).full) }
 
 // commit sends a step, even an empty one, to each group that is not ahead.
-func (r *router) commit(position string) error {
-	return r.each(func(g *route) error {
+func (f *fanout) commit(position string) error {
+	return f.each(func(g *route) error {
 		if g.ahead {
 			return nil
 		}
@@ -317,43 +317,43 @@ func (r *router) commit(position string) error {
 }
 
 // keepAlive prevents moves between groups that get no keys for a while. It resets the positions.
-func (r *router) keepAlive() error {
-	if r.owners == nil || time.Since(r.keptAlive) < keepAliveInterval {
+func (f *fanout) keepAlive() error {
+	if f.owners == nil || time.Since(f.keptAlive) < keepAliveInterval {
 		return nil
 	}
-	r.keptAlive = time.Now()
-	return r.commit("")
+	f.keptAlive = time.Now()
+	return f.commit("")
 }
 
 // discard forgets everything that has not been sent.
-func (r *router) discard() {
-	for _, g := range r.routes {
+func (f *fanout) discard() {
+	for _, g := range f.routes {
 		g.nextCommands, g.clearFirst, g.ahead = nil, nil, false
 	}
 }
 
 // sync waits until all steps are applied.
-func (r *router) sync() error { return r.each((*route).sync) }
+func (f *fanout) sync() error { return f.each((*route).sync) }
 
 // flush sends the pending steps and waits until they are applied.
-func (r *router) flush() error {
-	if err := r.commit(""); err != nil {
+func (f *fanout) flush() error {
+	if err := f.commit(""); err != nil {
 		return err
 	}
-	return r.sync()
+	return f.sync()
 }
 
 // total sums a counter over the groups' latest replies.
-func (r *router) total(field string) (n int64) {
-	for _, g := range r.routes {
+func (f *fanout) total(field string) (n int64) {
+	for _, g := range f.routes {
 		n += intField(g.reply, field)
 	}
 	return n
 }
 
 // failure describes a failed command, or returns "".
-func (r *router) failure() (text string) {
-	for _, g := range r.routes {
+func (f *fanout) failure() (text string) {
+	for _, g := range f.routes {
 		text = cmp.Or(text, stringField(g.reply, "failure"))
 	}
 	return text
