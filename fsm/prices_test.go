@@ -69,6 +69,9 @@ var recordPrices = flag.Bool("record-prices", false, "write the prices of the ne
 // with the release that has this version.
 func TestPricesAreFrozen(t *testing.T) {
 	for version := uint64(7); version <= feature.Newest; version++ {
+		if version > 7 && version < 12 { // no release has stopped at these versions
+			continue
+		}
 		comparePrices(t, fmt.Sprintf("testdata/prices-v%d.txt", version), version, false)
 		if version >= feature.ColdValues {
 			comparePrices(t, fmt.Sprintf("testdata/prices-v%d-cold.txt", version), version, true)
