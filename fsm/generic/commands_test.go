@@ -1,4 +1,4 @@
-package generic
+package generic_test
 
 import (
 	"fmt"
@@ -8,13 +8,14 @@ import (
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 )
 
 // TestTTLsFollowNow checks which of a View's two clocks each command uses.
 func TestTTLsFollowNow(t *testing.T) {
-	o := newOurs(2)
-	o.now = 1000
-	o.do("SET", "k", "v", "PXAT", "10000")
+	o := cmdtest.NewStore(2)
+	o.Now = 1000
+	o.Do("SET", "k", "v", "PXAT", "10000")
 	for _, tc := range []struct {
 		logged, now int64
 		want        map[string]string
@@ -25,8 +26,8 @@ func TestTTLsFollowNow(t *testing.T) {
 		{10000, 10000, map[string]string{"PTTL": ":-2", "TTL": ":-2", "EXPIRETIME": ":-2", "EXISTS": ":0"}},
 	} {
 		for name, want := range tc.want {
-			c, _ := o.table.Get([]byte(name))
-			v := o.space.View(0, keyspace.Instant{Logged: tc.logged, Now: tc.now})
+			c, _ := o.Table.Get([]byte(name))
+			v := o.Space.View(0, keyspace.Instant{Logged: tc.logged, Now: tc.now})
 			var w resp.Writer
 			if err := c.Read(v, command.Args{[]byte(name), []byte("k")}, &w); err != nil || string(w.Bytes()) != want+"\r\n" {
 				t.Errorf("%s at %d, %d: %q, %v; want %s", name, tc.logged, tc.now, w.Bytes(), err, want)
@@ -39,7 +40,7 @@ func TestTTLsFollowNow(t *testing.T) {
 }
 
 func TestEncodingIgnoresHistory(t *testing.T) {
-	o := newOurs(2)
+	o := cmdtest.NewStore(2)
 	for _, tc := range []struct {
 		setup []string
 		want  string
@@ -52,24 +53,24 @@ func TestEncodingIgnoresHistory(t *testing.T) {
 		{[]string{"SET k " + strings.Repeat("x", 45)}, "raw"},
 		{[]string{"SET k " + strings.Repeat("x", 100000)}, "raw"},
 	} {
-		o.do("DEL", "k")
+		o.Do("DEL", "k")
 		for _, line := range tc.setup {
-			o.do(strings.Fields(line)...)
+			o.Do(strings.Fields(line)...)
 		}
 		want := fmt.Sprintf("$%d\r\n%s\r\n", len(tc.want), tc.want)
-		if got := o.do("OBJECT", "ENCODING", "k"); string(got) != want {
+		if got := o.Do("OBJECT", "ENCODING", "k"); string(got) != want {
 			t.Errorf("%.50q: %q, want %q", tc.setup, got, tc.want)
 		}
 	}
 }
 
 func TestHelpListsSubcommands(t *testing.T) {
-	o := newOurs(2)
+	o := cmdtest.NewStore(2)
 	for container, words := range map[string][]string{
 		"OBJECT": {"ENCODING <key>", "FREQ <key>", "IDLETIME <key>", "REFCOUNT <key>", "HELP"},
 		"MEMORY": {"USAGE <key> [SAMPLES <count>]", "HELP"},
 	} {
-		got := string(o.do(container, "HELP"))
+		got := string(o.Do(container, "HELP"))
 		for _, word := range words {
 			if !strings.Contains(got, "+"+word+"\r\n") {
 				t.Errorf("%s HELP lacks %q: %q", container, word, got)
@@ -80,9 +81,9 @@ func TestHelpListsSubcommands(t *testing.T) {
 
 // TestScanWalksEverything iterates with SCAN as a client would.
 func TestScanWalksEverything(t *testing.T) {
-	o := newOurs(2)
+	o := cmdtest.NewStore(2)
 	for i := range 1000 {
-		o.do("SET", fmt.Sprintf("key:%d", i), "v")
+		o.Do("SET", fmt.Sprintf("key:%d", i), "v")
 	}
 	for _, tc := range []struct {
 		options []string
@@ -97,7 +98,7 @@ func TestScanWalksEverything(t *testing.T) {
 	} {
 		seen := map[string]bool{}
 		for cursor := "0"; ; {
-			reply, _ := parseReply(t, o.do(append([]string{"SCAN", cursor}, tc.options...)...))
+			reply, _ := cmdtest.ParseReply(t, o.Do(append([]string{"SCAN", cursor}, tc.options...)...))
 			cursor = reply.([]any)[0].(string)
 			for _, key := range reply.([]any)[1].([]any) {
 				if seen[key.(string)] {
@@ -116,13 +117,13 @@ func TestScanWalksEverything(t *testing.T) {
 }
 
 func TestRandomKeyComesFromTheSeed(t *testing.T) {
-	o := newOurs(2)
+	o := cmdtest.NewStore(2)
 	for i := range 100 {
-		o.do("SET", fmt.Sprint(i), "v")
+		o.Do("SET", fmt.Sprint(i), "v")
 	}
-	c, _ := o.table.Get([]byte("randomkey"))
+	c, _ := o.Table.Get([]byte("randomkey"))
 	pick := func(seed uint64) string {
-		v := o.space.View(0, keyspace.Instant{Logged: o.now, Now: o.now})
+		v := o.Space.View(0, keyspace.Instant{Logged: o.Now, Now: o.Now})
 		v.Seed = seed
 		var w resp.Writer
 		_ = c.Read(v, command.Args{[]byte("RANDOMKEY")}, &w)
@@ -143,8 +144,8 @@ func TestRandomKeyComesFromTheSeed(t *testing.T) {
 
 // TestNilWriter checks that writes produce the same state without a Writer, as on followers.
 func TestNilWriter(t *testing.T) {
-	with, without := newOurs(3), newOurs(3)
-	without.now, without.w = with.now, nil
+	with, without := cmdtest.NewStore(3), cmdtest.NewStore(3)
+	without.Now, without.Out = with.Now, nil
 	script := `SET k v EX 100|APPEND k w|SETRANGE k 5 x|GETSET k 1|INCR k|INCRBYFLOAT k 1.5|DECRBY k x
 MSET a 1 b 2|MSETNX a 1 c 2|GETDEL a|GETEX b EX 10|SETNX d 4|PSETEX e 100 v|SETEX f 100 v
 DEL b|COPY d g|MOVE d 1|RENAME e h|EXPIRE f 5|PERSIST f|SWAPDB 0 1|FLUSHDB|SET z 1|DECR z|OBJECT HELP
@@ -152,12 +153,12 @@ ZADD s 1 a 2 b 3 c|ZADD s INCR 1 a|ZINCRBY s 1 a|ZUNIONSTORE u 2 s s WEIGHTS 2 3
 ZPOPMIN s|ZPOPMAX u 2|ZMPOP 1 r MAX|BZPOPMIN r 0|BZMPOP 0 1 i MIN|BZPOPMAX none 0|ZREMRANGEBYRANK i 0 0|ZREM s b
 GEOADD g 13 38 a 15 37 b|GEORADIUS g 15 37 200 km STORE h|GEORADIUS g 15 37 200 km|GEOSEARCHSTORE j g FROMLONLAT 15 37 BYRADIUS 200 km STOREDIST`
 	for _, line := range strings.FieldsFunc(script, func(r rune) bool { return r == '|' || r == '\n' }) {
-		with.do(strings.Fields(line)...)
-		without.do(strings.Fields(line)...)
+		with.Do(strings.Fields(line)...)
+		without.Do(strings.Fields(line)...)
 	}
-	dump := func(o *ours) string {
+	dump := func(o *cmdtest.Store) string {
 		var b strings.Builder
-		snap := o.space.Snapshot()
+		snap := o.Space.Snapshot()
 		for _, db := range snap.Databases() {
 			_ = snap.Each(db, func(it keyspace.Item) error {
 				fmt.Fprintf(&b, "%d %q %q %d %d\n", db, it.Key, it.Value, it.ExpireAt, it.Version)

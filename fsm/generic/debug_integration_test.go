@@ -1,6 +1,6 @@
 //go:build integration
 
-package generic
+package generic_test
 
 import (
 	"bytes"
@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 )
 
 // debugSamples returns commands that create every type and encoding.
@@ -40,13 +42,13 @@ func debugSamples() map[string][]string {
 
 // TestDebugDigestIsRedis compares digests with a real Redis that holds the same data.
 func TestDebugDigestIsRedis(t *testing.T) {
-	real, our := startRedis(t), newOurs(2)
+	real, our := cmdtest.StartRedis(t), cmdtest.NewStore(2)
 	seen := map[string]string{}
 	for name, sample := range debugSamples() {
 		both := func(line string) {
 			t.Helper()
 			args := strings.Split(line, " ")
-			if got, want := our.do(args...), real.do(args...); !bytes.Equal(got, want) {
+			if got, want := our.Do(args...), real.Do(args...); !bytes.Equal(got, want) {
 				t.Errorf("%s: %.60s: got %.200q, want %.200q", name, line, got, want)
 			}
 		}
@@ -56,7 +58,7 @@ func TestDebugDigestIsRedis(t *testing.T) {
 		}
 		both("DEBUG DIGEST")
 		both("DEBUG DIGEST-VALUE a b c k long h l m p nosuch")
-		digest := string(our.do("DEBUG", "DIGEST"))
+		digest := string(our.Do("DEBUG", "DIGEST"))
 		if other := seen[digest]; other != "" {
 			t.Errorf("%s and %s have the digest %q", name, other, digest)
 		}
@@ -66,23 +68,23 @@ func TestDebugDigestIsRedis(t *testing.T) {
 
 // TestDebugObjectIsRedis compares DEBUG OBJECT, except for the address and clock.
 func TestDebugObjectIsRedis(t *testing.T) {
-	real, our := startRedis(t), newOurs(2)
+	real, our := cmdtest.StartRedis(t), cmdtest.NewStore(2)
 	ownWay := regexp.MustCompile(`at:0x[0-9a-f]+|lru:\d+|lru_seconds_idle:\d+| lfu_freq:\d+| lfu_access_time_minutes:\d+`)
 	for _, line := range []string{
 		"SET k 1", "SET k 10000", "SET k -1", "SET k abc", "SET k " + strings.Repeat("abc", 50), "SET k " + strings.Repeat("x", 70_000),
 		"RPUSH k a b c 1 2", "RPUSH k" + strings.Repeat(" element", 3000), "HSET k f v g 1", "SADD k 1 2 300", "ZADD k 1 a 2.5 b",
 		"HSET k f " + strings.Repeat("x", 65), "ZADD k 1 " + strings.Repeat("x", 65),
 	} {
-		for _, end := range []interface{ do(...string) []byte }{real, our} {
-			end.do("DEL", "k")
-			end.do(strings.Split(line, " ")...)
+		for _, end := range []interface{ Do(...string) []byte }{real, our} {
+			end.Do("DEL", "k")
+			end.Do(strings.Split(line, " ")...)
 		}
-		got, want := our.do("DEBUG", "OBJECT", "k"), real.do("DEBUG", "OBJECT", "k")
+		got, want := our.Do("DEBUG", "OBJECT", "k"), real.Do("DEBUG", "OBJECT", "k")
 		if a, b := ownWay.ReplaceAllString(string(got), ""), ownWay.ReplaceAllString(string(want), ""); a != b || !bytes.HasPrefix(got, []byte("+Value at:0x0 ")) {
 			t.Errorf("%.60s:\ngot  %s\nwant %s", line, got, want)
 		}
 	}
-	if got := our.do("DEBUG", "OBJECT", "k"); !bytes.Contains(got, []byte(" lru_seconds_idle:0")) || bytes.Contains(got, []byte("lru:0 ")) {
+	if got := our.Do("DEBUG", "OBJECT", "k"); !bytes.Contains(got, []byte(" lru_seconds_idle:0")) || bytes.Contains(got, []byte("lru:0 ")) {
 		t.Errorf("%s", got)
 	}
 }

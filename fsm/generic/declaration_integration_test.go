@@ -1,6 +1,6 @@
 //go:build integration
 
-package generic
+package generic_test
 
 import (
 	"fmt"
@@ -9,9 +9,11 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
@@ -24,15 +26,15 @@ var extended = map[string]string{
 // TestCommandInfoSameAsRedis compares COMMAND INFO. It skips subcommand lists, because Redis
 // returns them in hash order and some MEMORY subcommands are not data commands.
 func TestCommandInfoSameAsRedis(t *testing.T) {
-	real := startRedis70(t, newOurs(2))
-	for _, c := range flat(All(types.Table())) {
+	real := cmdtest.StartRedis70(t, cmdtest.NewStore(2))
+	for _, c := range flat(generic.All(types.Table())) {
 		if newer(c) || c.Name == "SCAN" { // its tips have changed; see TestNewerCommandInfo
 			continue
 		}
 		var w resp.Writer
 		w.Array(1)
 		spec.WriteInfo(&w, &c.Command)
-		got, want := string(w.Bytes()), string(real.do("COMMAND", "INFO", c.FullName()))
+		got, want := string(w.Bytes()), string(real.Do("COMMAND", "INFO", c.FullName()))
 		if c.Runs != spec.NoScriptRef { // Redis 8.10 adds a flag
 			n := len(c.FlagNames())
 			want = strings.Replace(want, fmt.Sprintf("*%d\r\n+", n-1), fmt.Sprintf("*%d\r\n+", n), 1)
@@ -53,15 +55,15 @@ func TestNewerCommandInfo(t *testing.T) {
 		realredis.Redis8:  {"DELEX", "DIGEST", "INCREX", "MSETEX", "SCAN", "SET"},
 		realredis.Valkey9: {"DELIFEQ"},
 	} {
-		real := &realRedis{t, ref.Run(t).Client(t)}
-		for _, c := range All(types.Table()) {
+		real := cmdtest.NewRedis(t, ref.Run(t).Client(t))
+		for _, c := range generic.All(types.Table()) {
 			if !slices.Contains(names, c.Name) {
 				continue
 			}
 			var w resp.Writer
 			w.Array(1)
 			spec.WriteInfo(&w, &c.Command)
-			if got, want := string(w.Bytes()), string(real.do("COMMAND", "INFO", c.Name)); got != want {
+			if got, want := string(w.Bytes()), string(real.Do("COMMAND", "INFO", c.Name)); got != want {
 				t.Errorf("%s\n got %q\nwant %q", c.Name, got, want)
 			}
 		}
@@ -80,15 +82,15 @@ func cutSubcommands(info string) string {
 // versions and the names of choices, which a syntax line lacks. For GEOSEARCH and GEOSEARCHSTORE,
 // Redis attaches BYRADIUS and BYBOX to the value that follows.
 func TestCommandDocsSameAsRedis(t *testing.T) {
-	real := startRedis70(t, newOurs(2))
-	for _, c := range All(types.Table()) {
+	real := cmdtest.StartRedis70(t, cmdtest.NewStore(2))
+	for _, c := range generic.All(types.Table()) {
 		if newer(c) {
 			continue
 		}
 		var w resp.Writer
 		spec.WriteDocs(&w, &c.Command)
-		ours, _ := parseReply(t, w.Bytes())
-		theirs, _ := parseReply(t, real.do("COMMAND", "DOCS", c.FullName()))
+		ours, _ := cmdtest.ParseReply(t, w.Bytes())
+		theirs, _ := cmdtest.ParseReply(t, real.Do("COMMAND", "DOCS", c.FullName()))
 		got, want := describe(field(ours, "arguments")), describe(field(theirs.([]any)[1], "arguments"))
 		for _, choice := range []string{"radius_m_or_km_or_ft_or_mi block BYRADIUS (radius double", "width_height_m_or_km_or_ft_or_mi block BYBOX (width double"} {
 			words := strings.Fields(choice)

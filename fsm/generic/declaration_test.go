@@ -1,11 +1,10 @@
-package generic
+package generic_test
 
 import (
-	"bytes"
-	"strconv"
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -14,9 +13,9 @@ import (
 func TestDeclarationsAreConsistent(t *testing.T) {
 	// spec.NewTable panics on bad syntax and duplicates. Call All twice to check that it is
 	// repeatable.
-	All(types.Table())
-	spec.NewTable(All(types.Table()), func(c *command.Command) *spec.Command { return &c.Command })
-	for _, c := range flat(All(types.Table())) {
+	generic.All(types.Table())
+	spec.NewTable(generic.All(types.Table()), func(c *command.Command) *spec.Command { return &c.Command })
+	for _, c := range flat(generic.All(types.Table())) {
 		handlers := 0
 		for _, set := range []bool{c.Read != nil, c.Write != nil, c.Script != nil, c.Plain != nil, c.InMachine, len(c.Sub) > 0} {
 			if set {
@@ -42,24 +41,4 @@ func flat(commands []command.Command) []command.Command {
 		all = append(append(all, c), c.Sub...)
 	}
 	return all
-}
-
-// parseReply reads a RESP2 reply as strings, numbers and slices.
-func parseReply(t *testing.T, b []byte) (v any, rest []byte) {
-	t.Helper()
-	line, rest, _ := bytes.Cut(b, []byte("\r\n"))
-	n, _ := strconv.Atoi(string(line[1:]))
-	switch line[0] {
-	case '*':
-		list := make([]any, n)
-		for i := range list {
-			list[i], rest = parseReply(t, rest)
-		}
-		return list, rest
-	case '$':
-		return string(rest[:n]), rest[n+2:]
-	case ':':
-		return n, rest
-	}
-	return string(line[1:]), rest
 }

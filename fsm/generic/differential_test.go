@@ -1,66 +1,29 @@
 //go:build integration
 
-package generic
+package generic_test
 
 import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // The differential tests run the same commands on the real redis-server and on
 // our handlers, and compare the replies byte by byte.
 
-// compareReplies reports whether two replies match, allowing for small TTL differences and key
-// order.
-func compareReplies(args []string, got, want []byte) bool {
-	if bytes.Equal(got, want) {
-		return true
-	}
-	switch strings.ToUpper(args[0]) {
-	case "TTL", "EXPIRETIME":
-		return near(got, want, 2)
-	case "PTTL", "PEXPIRETIME":
-		return near(got, want, 3000)
-	case "KEYS":
-		return slices.Equal(sortedLines(got), sortedLines(want))
-	case "MEMORY":
-		// Redis counts expired keys until it removes them.
-		return want[0] == ':' && (got[0] == ':' || string(got) == "$-1\r\n" || string(got) == "_\r\n")
-	case "RANDOMKEY":
-		return got[0] == '$' && want[0] == '$' && (string(got) == "$-1\r\n") == (string(want) == "$-1\r\n")
-	}
-	return false
-}
-
-func near(got, want []byte, within int64) bool {
-	if got[0] != ':' || want[0] != ':' {
-		return false
-	}
-	a, _ := strconv.ParseInt(strings.TrimSpace(string(got[1:])), 10, 64)
-	b, _ := strconv.ParseInt(strings.TrimSpace(string(want[1:])), 10, 64)
-	return a >= 0 && b >= 0 && a-b <= within && b-a <= within
-}
-
-func sortedLines(b []byte) []string {
-	lines := strings.Split(string(b), "\r\n")
-	slices.Sort(lines)
-	return lines
-}
-
 // TestSameAsRedisDirected replays cases that need a special state or an unusual argument.
 func TestSameAsRedisDirected(t *testing.T) {
-	withRedis70(t, func(t *testing.T, real *realRedis, our *ours) {
+	cmdtest.WithRedis70(t, func(t *testing.T, real *cmdtest.Redis, our *cmdtest.Store) {
 		for _, line := range strings.Split(strings.TrimPrefix(strings.TrimSuffix(directedScript, "\n"), "\n"), "\n") {
 			args := strings.Split(line, " ")
-			if got, want := our.do(args...), real.do(args...); !compareReplies(args, got, want) {
+			if got, want := our.Do(args...), real.Do(args...); !cmdtest.SameReply(args, got, want) {
 				t.Errorf("%s\n got %q\nwant %q", line, got, want)
 			}
 		}
@@ -69,8 +32,8 @@ func TestSameAsRedisDirected(t *testing.T) {
 
 // TestSameAsRedisFloats compares INCRBYFLOAT on many number formats.
 func TestSameAsRedisFloats(t *testing.T) {
-	our := newOurs(2)
-	real := startRedis70(t, our)
+	our := cmdtest.NewStore(2)
+	real := cmdtest.StartRedis70(t, our)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	texts := []string{
 		"1.5", "-0", "0", "-0.0", "1e4932", "-1e4932", "1.18e4932", "1.19e4932", "1.2e4932", "1e4933", "1e5000",
@@ -94,13 +57,13 @@ func TestSameAsRedisFloats(t *testing.T) {
 	}
 	check := func(args ...string) {
 		t.Helper()
-		if got, want := our.do(args...), real.do(args...); !bytes.Equal(got, want) {
+		if got, want := our.Do(args...), real.Do(args...); !bytes.Equal(got, want) {
 			t.Errorf("%.200q\n got %.300q\nwant %.300q", args, got, want)
 		}
 	}
 	for _, text := range texts {
-		our.do("DEL", "k")
-		real.do("DEL", "k")
+		our.Do("DEL", "k")
+		real.Do("DEL", "k")
 		check("INCRBYFLOAT", "k", text)
 		for range 3 {
 			check("SET", "k", text)
@@ -114,8 +77,8 @@ func TestSameAsRedisFloats(t *testing.T) {
 // TestSameAsRedisOddNumbers passes numbers that Go or C accept but Redis may not. Scores and
 // INCRBYFLOAT have their own tests.
 func TestSameAsRedisOddNumbers(t *testing.T) {
-	our := newOurs(2)
-	real := startRedis70(t, our)
+	our := cmdtest.NewStore(2)
+	real := cmdtest.StartRedis70(t, our)
 	for _, text := range []string{
 		"1_0", "1__0", "_1", "1_", "0x1_0", "1_0.5", "1e1_0", "0x10", "0X1p-2", "0x1p-2", "-0x1", "0b1", "0o7", "010", "+1", "+0", "-0", "-0.0", "1e1", "1.", ".5", "1.5",
 		"inf", "-inf", "+inf", "Infinity", "nan", "-nan", "nan(1)", " 1", "1 ", "\t1", "1\x00", "", "１", "9223372036854775808", "1e-400", "1e400", "1e-5000", "1e5000",
@@ -135,7 +98,7 @@ func TestSameAsRedisOddNumbers(t *testing.T) {
 			{"SCAN", text, "COUNT", "100"}, {"EXPIRE", "absent", text}, {"SET", "t", "v", "PX", text + "000000"}, {"EXISTS", "t"}, {"SPOP", "absent", text}, {"SRANDMEMBER", "absent", text},
 			{"LCS", "s", "i", "IDX", "MINMATCHLEN", text}, {"OBJECT", "FREQ", text}, {"COPY", "s", "s2", "DB", text}, {"RESTORE", "r", text, "x"},
 		} {
-			got, want := our.do(args...), real.do(args...)
+			got, want := our.Do(args...), real.Do(args...)
 			if args[0] == "SCAN" && got[0] == '*' && want[0] == '*' { // the cursors differ
 				continue
 			}
@@ -149,8 +112,8 @@ func TestSameAsRedisOddNumbers(t *testing.T) {
 // TestSameAsRedisLCS compares LCS at its memory limit and on random strings from a small alphabet,
 // which have many solutions.
 func TestSameAsRedisLCS(t *testing.T) {
-	our := newOurs(2)
-	real := startRedis70(t, our)
+	our := cmdtest.NewStore(2)
+	real := cmdtest.StartRedis70(t, our)
 	rnd := rand.New(rand.NewPCG(7, 8))
 	text := func(n int) string {
 		b := make([]byte, n)
@@ -161,7 +124,7 @@ func TestSameAsRedisLCS(t *testing.T) {
 	}
 	check := func(args ...string) {
 		t.Helper()
-		if got, want := our.do(args...), real.do(args...); !bytes.Equal(got, want) {
+		if got, want := our.Do(args...), real.Do(args...); !bytes.Equal(got, want) {
 			t.Fatalf("%.100q\n got %.300q\nwant %.300q", args, got, want)
 		}
 	}
@@ -183,8 +146,8 @@ func TestSameAsRedisLCS(t *testing.T) {
 
 // TestSameAsRedisGlob compares KEYS on random patterns.
 func TestSameAsRedisGlob(t *testing.T) {
-	our := newOurs(2)
-	real := startRedis70(t, our)
+	our := cmdtest.NewStore(2)
+	real := cmdtest.StartRedis70(t, our)
 	rnd := rand.New(rand.NewPCG(3, 4))
 	const alphabet = `ab*?[]^-\c` + "\x00\xff"
 	text := func(n int) string {
@@ -196,12 +159,12 @@ func TestSameAsRedisGlob(t *testing.T) {
 	}
 	for range 300 {
 		key := text(5)
-		our.do("SET", key, "1")
-		real.do("SET", key, "1")
+		our.Do("SET", key, "1")
+		real.Do("SET", key, "1")
 	}
 	for range 3000 {
 		args := []string{"KEYS", text(9)}
-		if got, want := our.do(args...), real.do(args...); !compareReplies(args, got, want) {
+		if got, want := our.Do(args...), real.Do(args...); !cmdtest.SameReply(args, got, want) {
 			t.Errorf("%q\n got %q\nwant %q", args, got, want)
 		}
 	}
@@ -209,39 +172,39 @@ func TestSameAsRedisGlob(t *testing.T) {
 
 func TestSameAsRedisRandom(t *testing.T) {
 	steps := tier.Size(1500, 15000)
-	withRedis70(t, func(t *testing.T, real *realRedis, our *ours) {
-		g := generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 99))}
+	cmdtest.WithRedis70(t, func(t *testing.T, real *cmdtest.Redis, our *cmdtest.Store) {
+		g := generator{cmdtest.NewGenerator(uint64(our.Out.Proto()), 99)}
 		var last []string
 		for step := range steps {
 			args := g.command()
 			last = append(last[max(0, len(last)-8):], fmt.Sprintf("%.60q", args))
-			our.now = time.Now().UnixMilli()
-			if got, want := our.do(args...), real.do(args...); !compareReplies(args, got, want) {
+			our.Now = time.Now().UnixMilli()
+			if got, want := our.Do(args...), real.Do(args...); !cmdtest.SameReply(args, got, want) {
 				t.Fatalf("step %d, after %s\n got %.200q\nwant %.200q", step, strings.Join(last, "\n"), got, want)
 			}
 			if step%50 == 0 {
 				compareState(t, our, real)
 			}
 			if step%500 == 0 {
-				our.space.Snapshot() // force copy-on-write
+				our.Space.Snapshot() // force copy-on-write
 			}
-			our.space.RemoveDue(our.now, 1)
+			our.Space.RemoveDue(our.Now, 1)
 		}
 	})
 }
 
 // compareState compares every key in the database.
-func compareState(t *testing.T, our *ours, real *realRedis) {
+func compareState(t *testing.T, our *cmdtest.Store, real *cmdtest.Redis) {
 	t.Helper()
 	for _, key := range keyPool {
 		for _, args := range [][]string{{"GET", key}, {"PEXPIRETIME", key}, {"STRLEN", key}} {
-			if got, want := our.do(args...), real.do(args...); !compareReplies(args, got, want) {
+			if got, want := our.Do(args...), real.Do(args...); !cmdtest.SameReply(args, got, want) {
 				t.Fatalf("state: %q\n got %.200q\nwant %.200q", args, got, want)
 			}
 		}
 	}
 	// Check this last, because Redis counts expired keys until they are accessed.
-	if got, want := our.do("DBSIZE"), real.do("DBSIZE"); !bytes.Equal(got, want) {
+	if got, want := our.Do("DBSIZE"), real.Do("DBSIZE"); !bytes.Equal(got, want) {
 		t.Fatalf("DBSIZE: got %q want %q", got, want)
 	}
 }
@@ -249,38 +212,29 @@ func compareState(t *testing.T, our *ours, real *realRedis) {
 var keyPool = []string{"a", "b", "c", "{a}1", "{a}2", "", "k\x00", "long"}
 
 // generator produces mostly well-formed commands.
-type generator struct{ *rand.Rand }
+type generator struct{ cmdtest.Generator }
 
-func (g generator) pick(from ...string) string { return from[g.IntN(len(from))] }
-
-func (g generator) key() string { return g.pick(keyPool...) }
-
-func (g generator) integer() string {
-	if g.IntN(3) > 0 {
-		return strconv.Itoa(g.IntN(40) - 20)
-	}
-	return g.pick("9223372036854775807", "-9223372036854775808", "9223372036854775808", "-0", "+1", "01", " 1", "", "abc", "4294967296", "1.5")
-}
+func (g generator) key() string { return g.Pick(keyPool...) }
 
 func (g generator) value() string {
 	switch g.IntN(8) {
 	case 0:
 		return ""
 	case 1:
-		return strings.Repeat(g.pick("x", "yz", "\x00"), g.IntN(3000))
+		return strings.Repeat(g.Pick("x", "yz", "\x00"), g.IntN(3000))
 	case 2:
 		return strings.Repeat("long", g.IntN(50000))
 	case 3, 4:
-		return g.integer()
+		return g.Integer()
 	case 5:
-		return g.pick("1.5", "-3.25e2", "0.1", "3.0")
+		return g.Pick("1.5", "-3.25e2", "0.1", "3.0")
 	}
-	return g.pick("abc", "abcabc", "xaybzc", "hello world")
+	return g.Pick("abc", "abcabc", "xaybzc", "hello world")
 }
 
 // seconds returns times far enough apart that clock skew cannot reorder them.
 func (g generator) seconds() string {
-	return g.pick(strconv.Itoa(1000+10*g.IntN(1e6)), "0", "-1", "abc", "9223372036854775807", "-9223372036854775808")
+	return g.Pick(strconv.Itoa(1000+10*g.IntN(1e6)), "0", "-1", "abc", "9223372036854775807", "-9223372036854775808")
 }
 
 func (g generator) milliseconds() string { return strconv.Itoa(1000000 + 10000*g.IntN(1e6)) }
@@ -288,24 +242,17 @@ func (g generator) milliseconds() string { return strconv.Itoa(1000000 + 10000*g
 func (g generator) expiry() []string {
 	switch g.IntN(7) {
 	case 0:
-		return []string{g.pick("EX", "ex"), g.seconds()}
+		return []string{g.Pick("EX", "ex"), g.seconds()}
 	case 1:
-		return []string{"PX", g.pick(g.milliseconds(), g.milliseconds(), "0", "-7", "abc")}
+		return []string{"PX", g.Pick(g.milliseconds(), g.milliseconds(), "0", "-7", "abc")}
 	case 2:
-		return []string{"EXAT", g.pick("1", "4000000000", "5000000000", "0", g.integer())}
+		return []string{"EXAT", g.Pick("1", "4000000000", "5000000000", "0", g.Integer())}
 	case 3:
-		return []string{"pxat", g.pick("1", "4000000000000", "0", "-1")}
+		return []string{"pxat", g.Pick("1", "4000000000000", "0", "-1")}
 	case 4:
-		return []string{g.pick("KEEPTTL", "PERSIST", "keepttl\x00x")}
+		return []string{g.Pick("KEEPTTL", "PERSIST", "keepttl\x00x")}
 	}
 	return nil
-}
-
-func (g generator) with(args []string, options ...string) []string {
-	for range g.IntN(3) {
-		args = append(args, g.pick(options...))
-	}
-	return args
 }
 
 func (g generator) command() []string {
@@ -313,73 +260,73 @@ func (g generator) command() []string {
 	switch g.IntN(44) {
 	case 0, 1, 2, 3:
 		args := append([]string{"SET", k, g.value()}, g.expiry()...)
-		return g.with(args, "NX", "XX", "GET", "get", "KEEPTTL", "FOO")
+		return g.With(args, "NX", "XX", "GET", "get", "KEEPTTL", "FOO")
 	case 4:
 		return append([]string{"GETEX", k}, append(g.expiry(), g.expiry()...)...)
 	case 5, 6:
 		return []string{"APPEND", k, g.value()}
 	case 7, 8:
-		return []string{"SETRANGE", k, g.pick("0", "1", "100", "5000", "70000", "200000", g.integer()), g.value()}
+		return []string{"SETRANGE", k, g.Pick("0", "1", "100", "5000", "70000", "200000", g.Integer()), g.value()}
 	case 9:
-		return []string{g.pick("GETRANGE", "SUBSTR"), k, g.pick("60000", "100", g.integer()), g.pick("-1", "70000", g.integer())}
+		return []string{g.Pick("GETRANGE", "SUBSTR"), k, g.Pick("60000", "100", g.Integer()), g.Pick("-1", "70000", g.Integer())}
 	case 10:
-		return []string{g.pick("INCR", "DECR"), k}
+		return []string{g.Pick("INCR", "DECR"), k}
 	case 11:
-		return []string{g.pick("INCRBY", "DECRBY"), k, g.integer()}
+		return []string{g.Pick("INCRBY", "DECRBY"), k, g.Integer()}
 	case 12:
-		return []string{"INCRBYFLOAT", k, g.pick("1.5", "-0.1", "1e3", "abc", g.integer())}
+		return []string{"INCRBYFLOAT", k, g.Pick("1.5", "-0.1", "1e3", "abc", g.Integer())}
 	case 13:
-		return []string{g.pick("GET", "STRLEN", "GETDEL", "TYPE"), k}
+		return []string{g.Pick("GET", "STRLEN", "GETDEL", "TYPE"), k}
 	case 14:
-		return []string{g.pick("GETSET", "SETNX"), k, g.value()}
+		return []string{g.Pick("GETSET", "SETNX"), k, g.value()}
 	case 15:
-		return []string{g.pick("SETEX", "PSETEX"), k, g.pick(g.milliseconds(), "2000000", "0", "-1", "abc"), g.value()}
+		return []string{g.Pick("SETEX", "PSETEX"), k, g.Pick(g.milliseconds(), "2000000", "0", "-1", "abc"), g.value()}
 	case 16:
-		return []string{g.pick("MSET", "MSETNX"), k, g.value(), k2, g.value()}
+		return []string{g.Pick("MSET", "MSETNX"), k, g.value(), k2, g.value()}
 	case 17:
-		return []string{g.pick("MSET", "MSETNX"), k, g.value(), k2}
+		return []string{g.Pick("MSET", "MSETNX"), k, g.value(), k2}
 	case 18:
 		return []string{"MGET", k, k2, g.key()}
 	case 19:
 		our := []string{"LCS", k, k2}
-		return g.with(our, "LEN", "IDX", "WITHMATCHLEN", "MINMATCHLEN", "2", "FOO")
+		return g.With(our, "LEN", "IDX", "WITHMATCHLEN", "MINMATCHLEN", "2", "FOO")
 	case 20, 21:
-		return []string{g.pick("DEL", "UNLINK", "EXISTS", "TOUCH"), k, k2}
+		return []string{g.Pick("DEL", "UNLINK", "EXISTS", "TOUCH"), k, k2}
 	case 22, 23:
-		return g.with([]string{"EXPIRE", k, g.seconds()}, "NX", "XX", "gt", "LT", "FOO")
+		return g.With([]string{"EXPIRE", k, g.seconds()}, "NX", "XX", "gt", "LT", "FOO")
 	case 24:
-		return g.with([]string{"PEXPIRE", k, g.pick(g.milliseconds(), g.milliseconds(), "0", "-5", "abc")}, "NX", "XX", "GT", "LT")
+		return g.With([]string{"PEXPIRE", k, g.Pick(g.milliseconds(), g.milliseconds(), "0", "-5", "abc")}, "NX", "XX", "GT", "LT")
 	case 25:
-		return g.with([]string{"EXPIREAT", k, g.pick("4000000000", "5000000000", "1", g.integer())}, "NX", "XX", "GT", "LT")
+		return g.With([]string{"EXPIREAT", k, g.Pick("4000000000", "5000000000", "1", g.Integer())}, "NX", "XX", "GT", "LT")
 	case 26:
-		return g.with([]string{"PEXPIREAT", k, g.pick("4000000000000", "5000000000000", g.integer())}, "NX", "XX", "GT", "LT")
+		return g.With([]string{"PEXPIREAT", k, g.Pick("4000000000000", "5000000000000", g.Integer())}, "NX", "XX", "GT", "LT")
 	case 27, 28:
-		return []string{g.pick("TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME"), k}
+		return []string{g.Pick("TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME"), k}
 	case 29:
 		return []string{"PERSIST", k}
 	case 30, 31:
-		return []string{g.pick("RENAME", "RENAMENX"), k, k2}
+		return []string{g.Pick("RENAME", "RENAMENX"), k, k2}
 	case 32, 33:
 		args := []string{"COPY", k, k2}
 		if g.IntN(2) == 0 {
-			args = append(args, "DB", g.pick("0", "1", "2", "16", "-1", "abc"))
+			args = append(args, "DB", g.Pick("0", "1", "2", "16", "-1", "abc"))
 		}
-		return g.with(args, "REPLACE", "replace", "FOO")
+		return g.With(args, "REPLACE", "replace", "FOO")
 	case 34:
-		return []string{"MOVE", k, g.pick("0", "1", "2", "16", g.integer())}
+		return []string{"MOVE", k, g.Pick("0", "1", "2", "16", g.Integer())}
 	case 35:
-		return []string{"KEYS", g.pick("*", "a*", "{a}?", "[ab]", "k*")}
+		return []string{"KEYS", g.Pick("*", "a*", "{a}?", "[ab]", "k*")}
 	case 36:
-		return []string{"OBJECT", g.pick("FREQ", "IDLETIME"), "none"}
+		return []string{"OBJECT", g.Pick("FREQ", "IDLETIME"), "none"}
 	case 37:
 		return []string{"MEMORY", "USAGE", k}
 	case 38:
-		return []string{"SELECT", g.pick("0", "1", "2")}
+		return []string{"SELECT", g.Pick("0", "1", "2")}
 	case 39:
-		return []string{"SWAPDB", g.pick("0", "1", "x"), g.pick("1", "2", "16")}
+		return []string{"SWAPDB", g.Pick("0", "1", "x"), g.Pick("1", "2", "16")}
 	case 40:
 		if g.IntN(20) == 0 {
-			return []string{g.pick("FLUSHALL", "FLUSHDB"), g.pick("ASYNC", "SYNC", "FOO")}
+			return []string{g.Pick("FLUSHALL", "FLUSHDB"), g.Pick("ASYNC", "SYNC", "FOO")}
 		}
 	}
 	return []string{"GET", k}

@@ -1,6 +1,6 @@
 //go:build integration
 
-package generic
+package generic_test
 
 // directedScript covers special states and unusual arguments. It has one command per line, with
 // arguments separated by single spaces.

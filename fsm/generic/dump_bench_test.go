@@ -1,4 +1,4 @@
-package generic
+package generic_test
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 )
 
 // BenchmarkRestore compares RESTORE of a payload of up to 16 MiB with the equivalent commands, in
@@ -29,25 +30,25 @@ func BenchmarkRestore(b *testing.B) {
 		{"zset", []string{"ZADD", "k"}, func(i int) []string { return []string{fmt.Sprint(float64(i) / 7), item(i)} }, most / 32},
 		{"stream", []string{"XADD", "k", "*"}, func(i int) []string { return []string{"field", item(i)} }, most / 40},
 	} {
-		our := newOurs(2)
+		our := cmdtest.NewStore(2)
 		build := func() {
 			args := append([]string(nil), tt.first...)
 			for i := range tt.n {
 				args = append(args, tt.each(i)...)
 				if i%1000 == 999 || tt.name == "stream" {
-					our.do(args...)
+					our.Do(args...)
 					args = append(args[:0], tt.first...)
 				}
 			}
 		}
 		build()
-		reply := our.do("DUMP", "k")
+		reply := our.Do("DUMP", "k")
 		_, payload, _ := bytes.Cut(reply, []byte("\r\n"))
 		payload = bytes.TrimSuffix(payload, []byte("\r\n"))
 		args := command.Args{[]byte("RESTORE"), []byte("k"), []byte("0"), payload, []byte("REPLACE")}
 		b.Run(tt.name+"/restore", func(b *testing.B) {
 			for b.Loop() {
-				if err := our.run(args); err != nil {
+				if err := our.Run(args); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -63,7 +64,7 @@ func BenchmarkRestore(b *testing.B) {
 		})
 		b.Run(tt.name+"/commands", func(b *testing.B) {
 			for b.Loop() {
-				our.do("DEL", "k")
+				our.Do("DEL", "k")
 				build()
 			}
 		})

@@ -1,6 +1,6 @@
 //go:build integration
 
-package generic
+package generic_test
 
 import (
 	"bytes"
@@ -197,7 +197,7 @@ func TestRestoreOldForms(t *testing.T) {
 			ours, theirs = trimCommonPrefix(ours, theirs)
 			t.Fatalf("round %d: form %d\ngot  %.300q\nwant %.300q", round, payload[0], ours, theirs)
 		}
-		if got, want := r.our.do("OBJECT", "ENCODING", "k"), r.real.do("OBJECT", "ENCODING", "k"); !bytes.Equal(got, want) {
+		if got, want := r.our.Do("OBJECT", "ENCODING", "k"), r.real.Do("OBJECT", "ENCODING", "k"); !bytes.Equal(got, want) {
 			t.Fatalf("round %d: form %d: encoding %q, want %q", round, payload[0], got, want)
 		}
 	}
@@ -320,7 +320,7 @@ var showByType = map[string][]string{
 func TestRestoreDamaged(t *testing.T) {
 	r := newDumpRig(t, 8)
 	for _, s := range []string{"sanitize-dump-payload yes", "rdbcompression no"} {
-		if reply := r.real.do(append([]string{"CONFIG", "SET"}, strings.Fields(s)...)...); reply[0] != '+' {
+		if reply := r.real.Do(append([]string{"CONFIG", "SET"}, strings.Fields(s)...)...); reply[0] != '+' {
 			t.Fatalf("%s: %s", s, reply)
 		}
 	}
@@ -334,14 +334,14 @@ func TestRestoreDamaged(t *testing.T) {
 		} else {
 			r.both("FLUSHALL")
 			r.make()
-			good = normalizePayload(t, payload(t, r.real.do("DUMP", "k")), start)
+			good = normalizePayload(t, payload(t, r.real.Do("DUMP", "k")), start)
 		}
 		if len(good) > 5000 {
 			continue
 		}
 		for range 60 {
 			bad := r.damage(good)
-			theirs, ours := r.real.do("RESTORE", "k", "0", bad, "REPLACE"), r.our.do("RESTORE", "k", "0", bad, "REPLACE")
+			theirs, ours := r.real.Do("RESTORE", "k", "0", bad, "REPLACE"), r.our.Do("RESTORE", "k", "0", bad, "REPLACE")
 			if theirs[0] != ours[0] {
 				if ours[0] == '+' {
 					t.Fatalf("form %d was accepted, Redis says %q: %q", bad[0], theirs, bad)
@@ -356,7 +356,7 @@ func TestRestoreDamaged(t *testing.T) {
 				continue
 			}
 			taken++
-			kind := strings.Trim(string(r.real.do("TYPE", "k")), "+\r\n")
+			kind := strings.Trim(string(r.real.Do("TYPE", "k")), "+\r\n")
 			a, b := r.show(r.real, showByType[kind]...), r.show(r.our, showByType[kind]...)
 			a, b = maskFirstID(a, b)
 			if bad[0] == formZSetZiplist || bad[0] == formZSetListpack {

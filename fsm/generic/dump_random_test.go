@@ -1,6 +1,6 @@
 //go:build integration
 
-package generic
+package generic_test
 
 import (
 	"bytes"
@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 	"github.com/raftkv/raftkv/tests/support/overrides"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
@@ -23,25 +24,25 @@ import (
 type dumpRig struct {
 	*rand.Rand
 	t    *testing.T
-	real *realRedis
-	our  *ours
+	real *cmdtest.Redis
+	our  *cmdtest.Store
 }
 
 func newDumpRig(t *testing.T, seed uint64) *dumpRig {
-	r := &dumpRig{Rand: rand.New(rand.NewPCG(seed, 9)), t: t, our: newOurs(3)}
-	r.real = startRedis70(t, r.our)
-	r.real.do("HELLO", "3")
+	r := &dumpRig{Rand: rand.New(rand.NewPCG(seed, 9)), t: t, our: cmdtest.NewStore(3)}
+	r.real = cmdtest.StartRedis70(t, r.our)
+	r.real.Do("HELLO", "3")
 	return r
 }
 
 func (r *dumpRig) both(args ...string) {
 	r.t.Helper()
-	for _, end := range []interface{ do(...string) []byte }{r.real, r.our} {
-		reply := end.do(args...)
+	for _, end := range []interface{ Do(...string) []byte }{r.real, r.our} {
+		reply := end.Do(args...)
 		if reply[0] == '-' {
 			r.t.Fatalf("%.200q: %s", args, reply)
 		}
-		makeConsumer(r.real, args, reply)
+		cmdtest.MakeConsumer(r.real, args, reply)
 	}
 }
 
@@ -50,7 +51,7 @@ func (r *dumpRig) settings() {
 	settings := overrides.Settings{}
 	set := func(name string, choices ...int) {
 		n := choices[r.IntN(len(choices))]
-		if reply := r.real.do("CONFIG", "SET", name, strconv.Itoa(n)); reply[0] != '+' {
+		if reply := r.real.Do("CONFIG", "SET", name, strconv.Itoa(n)); reply[0] != '+' {
 			r.t.Fatalf("CONFIG SET %s %d: %s", name, n, reply)
 		}
 		settings[name] = n
@@ -63,7 +64,7 @@ func (r *dumpRig) settings() {
 	set("list-max-listpack-size", -5, -2, -1, 1, 7, 128)
 	set("stream-node-max-bytes", 0, 1, 300, 4096, 100_000)
 	set("stream-node-max-entries", 0, 1, 3, 10, 100)
-	r.our.space.Configure(settings)
+	r.our.Space.Configure(settings)
 }
 
 // number returns a value near a boundary between integer encodings.
@@ -212,10 +213,10 @@ func TestDumpRandom(t *testing.T) {
 			r.settings()
 		}
 		r.both("FLUSHALL")
-		r.our.now += 1000
+		r.our.Now += 1000
 		kind, show := r.make()
-		before, encoding := r.show(r.real, show...), r.real.do("OBJECT", "ENCODING", "k")
-		theirs, ours := payload(t, r.real.do("DUMP", "k")), payload(t, r.our.do("DUMP", "k"))
+		before, encoding := r.show(r.real, show...), r.real.Do("OBJECT", "ENCODING", "k")
+		theirs, ours := payload(t, r.real.Do("DUMP", "k")), payload(t, r.our.Do("DUMP", "k"))
 		if theirs == ours {
 			equal[kind]++
 		} else if err := r.differs(kind, string(encoding), theirs, ours); err != nil {
@@ -223,24 +224,24 @@ func TestDumpRandom(t *testing.T) {
 		}
 		for _, p := range []struct {
 			name    string
-			end     interface{ do(...string) []byte }
+			end     interface{ Do(...string) []byte }
 			payload string
 		}{{"theirs to ours", r.our, theirs}, {"ours to theirs", r.real, ours}, {"ours to ours", r.our, ours}} {
 			end, wanted := p.end, before
 			if p.payload == ours {
 				wanted = r.show(r.our, show...)
 			}
-			if got := end.do("RESTORE", "k", "0", p.payload, "REPLACE"); string(got) != "+OK\r\n" {
+			if got := end.Do("RESTORE", "k", "0", p.payload, "REPLACE"); string(got) != "+OK\r\n" {
 				t.Fatalf("round %d: %s, %s: %s\n%q", round, kind, p.name, got, p.payload)
 			}
 			if got := r.show(end, show...); !equalLines([]byte(got), []byte(wanted)) || kind != "hash" && kind != "set" && got != wanted {
 				t.Fatalf("round %d: %s, %s: got %.3000q\nwant %.3000q", round, kind, p.name, got, wanted)
 			}
-			if got := end.do("OBJECT", "ENCODING", "k"); !sameEncoding(kind, string(got), string(encoding)) {
+			if got := end.Do("OBJECT", "ENCODING", "k"); !sameEncoding(kind, string(got), string(encoding)) {
 				t.Fatalf("round %d: %s, %s: encoding %q, want %q", round, kind, p.name, got, encoding)
 			}
 			if p.name == "theirs to ours" {
-				r.our.do("RESTORE", "k", "0", ours, "REPLACE")
+				r.our.Do("RESTORE", "k", "0", ours, "REPLACE")
 			}
 		}
 	}
@@ -255,8 +256,8 @@ func TestDumpRandom(t *testing.T) {
 var treeNodes = regexp.MustCompile(`radix-tree-nodes\r\n:\d+`)
 
 // show returns a reply without the fields that RaftKV or Redis 7.0 lack.
-func (r *dumpRig) show(end interface{ do(...string) []byte }, args ...string) string {
-	return treeNodes.ReplaceAllString(string(as70(end.do(args...))), "")
+func (r *dumpRig) show(end interface{ Do(...string) []byte }, args ...string) string {
+	return treeNodes.ReplaceAllString(string(cmdtest.As70(end.Do(args...))), "")
 }
 
 // sameEncoding allows for the listpack sets of Redis 7.2, which 7.0 lacks.
@@ -334,20 +335,20 @@ func TestDumpStreamKeepsNodeBoundaries(t *testing.T) {
 		r.both("XADD", "k", "18446744073709551615-1", "f", r.words(9))
 		r.both("XADD", "k", "18446744073709551615-2", "f", r.text())
 		r.both("XDEL", "k", "18446744073709551615-"+strconv.Itoa(1+r.IntN(2)))
-		if got := r.real.do("RESTORE", "c", "0", payload(t, r.our.do("DUMP", "k"))); string(got) != "+OK\r\n" {
+		if got := r.real.Do("RESTORE", "c", "0", payload(t, r.our.Do("DUMP", "k"))); string(got) != "+OK\r\n" {
 			t.Fatalf("round %d: %s", round, got)
 		}
 		for i := range 15 {
 			text := r.text()
 			var shown [2][]byte
 			for j, key := range []string{"k", "c"} {
-				if reply := r.real.do("XADD", key, "18446744073709551615-*", "f", text); reply[0] != '$' {
+				if reply := r.real.Do("XADD", key, "18446744073709551615-*", "f", text); reply[0] != '$' {
 					t.Fatalf("%q", reply)
 				}
 				if i > 10 {
-					r.real.do("XTRIM", key, "MAXLEN", "~", "9")
+					r.real.Do("XTRIM", key, "MAXLEN", "~", "9")
 				}
-				shown[j] = r.real.do("XINFO", "STREAM", key)
+				shown[j] = r.real.Do("XINFO", "STREAM", key)
 			}
 			if !bytes.Equal(shown[0], shown[1]) {
 				t.Fatalf("round %d: %q\nas it came from us %q", round, shown[0], shown[1])

@@ -1,4 +1,4 @@
-package generic
+package generic_test
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 )
 
 // dumpSamples returns commands that create key k, each with a command that reads the whole value.
@@ -50,20 +51,20 @@ func payload(t *testing.T, reply []byte) string {
 
 // TestRestoreGrows checks that Grows bounds the size of the restored value.
 func TestRestoreGrows(t *testing.T) {
-	our := newOurs(2)
+	our := cmdtest.NewStore(2)
 	for name, s := range dumpSamples() {
-		our.do("FLUSHALL")
-		our.do(s.make...)
-		args := command.Args{[]byte("RESTORE"), []byte("copy"), []byte("0"), []byte(payload(t, our.do("DUMP", "k")))}
-		before := our.space.Bytes()
-		v := our.space.View(0, keyspace.Instant{})
+		our.Do("FLUSHALL")
+		our.Do(s.make...)
+		args := command.Args{[]byte("RESTORE"), []byte("copy"), []byte("0"), []byte(payload(t, our.Do("DUMP", "k")))}
+		before := our.Space.Bytes()
+		v := our.Space.View(0, keyspace.Instant{})
 		v.ClusterVersion = feature.Import
-		restore, _ := our.table.Get(args[0])
+		restore, _ := our.Table.Get(args[0])
 		predicted := restore.Grows(v, args)
-		if got := our.do("RESTORE", "copy", "0", string(args[3])); string(got) != "+OK\r\n" {
+		if got := our.Do("RESTORE", "copy", "0", string(args[3])); string(got) != "+OK\r\n" {
 			t.Fatalf("%s: %q", name, got)
 		}
-		if grown := our.space.Bytes() - before; grown > predicted {
+		if grown := our.Space.Bytes() - before; grown > predicted {
 			t.Errorf("%s: grew by %d bytes, predicted %d", name, grown, predicted)
 		}
 	}

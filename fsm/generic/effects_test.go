@@ -1,16 +1,17 @@
-package generic
+package generic_test
 
 import (
 	"slices"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/types"
 )
 
 func TestEveryWriteDeclaresEffects(t *testing.T) {
 	// fsm.Machine executes these commands and records their effects itself.
-	inMachine := []string{"EVAL", "EVALSHA", "FCALL", "FUNCTION", "SCRIPT", NameFence, NameOnce, NameSession, NameImport}
-	for _, top := range All(types.Table()) {
+	inMachine := []string{"EVAL", "EVALSHA", "FCALL", "FUNCTION", "SCRIPT", generic.NameFence, generic.NameOnce, generic.NameSession, generic.NameImport}
+	for _, top := range generic.All(types.Table()) {
 		for _, c := range append(top.Sub, top) {
 			switch _, declared := c.Effect(); {
 			case c.Write != nil && !declared:

@@ -1,4 +1,4 @@
-package generic
+package generic_test
 
 import (
 	"bufio"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -53,7 +54,7 @@ func TestNewCommandsNameTheirVersion(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, invalid := range unannounced(declared(All(types.Table())), readReleased(t, file), version, newForms) {
+		for _, invalid := range unannounced(declared(generic.All(types.Table())), readReleased(t, file), version, newForms) {
 			t.Error(invalid)
 		}
 	}
@@ -173,7 +174,7 @@ func readReleased(t *testing.T, file string) (list []declaration) {
 func writeReleased(t *testing.T, version string) {
 	t.Helper()
 	var b strings.Builder
-	for _, c := range declared(All(types.Table())) {
+	for _, c := range declared(generic.All(types.Table())) {
 		b.WriteString(strings.TrimSpace(c.since+" "+c.name+" "+c.form) + "\n")
 	}
 	if err := os.MkdirAll("testdata/released", 0o755); err != nil {

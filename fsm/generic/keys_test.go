@@ -1,4 +1,4 @@
-package generic
+package generic_test
 
 import (
 	"bytes"
@@ -6,8 +6,10 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 )
 
 // The ACL must check the keys that the handler uses, even if another argument equals the keyword
@@ -28,7 +30,7 @@ func TestKeysThatTheHandlerUses(t *testing.T) {
 		{"GEORADIUSBYMEMBER a STORE 1 m", "a"},
 	} {
 		args := command.Args(bytes.Fields([]byte(tt.line)))
-		for _, c := range All(types.Table()) {
+		for _, c := range generic.All(types.Table()) {
 			if c.Name != string(args[0]) {
 				continue
 			}
@@ -49,7 +51,7 @@ func TestKeysThatTheHandlerUses(t *testing.T) {
 
 // SET with GET reads the key, even if a NUL and more bytes follow GET.
 func TestSetReadsWithGet(t *testing.T) {
-	set, _ := newOurs(2).table.Get([]byte("SET"))
+	set, _ := cmdtest.NewStore(2).Table.Get([]byte("SET"))
 	for word, want := range map[string]bool{"GET": true, "get": true, "GET\x00": true, "gEt\x00x": true, "GETS": false, "GE\x00T": false} {
 		args := command.Args{[]byte("SET"), []byte("k"), []byte("v"), []byte(word)}
 		keys, _ := spec.Keys(nil, &set.Command, args)

@@ -1,6 +1,6 @@
 //go:build integration
 
-package generic
+package generic_test
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -32,7 +33,7 @@ var notCompared = map[string]string{
 func TestNotificationsRandom(t *testing.T) {
 	sequences, steps := tier.Size(1, 5), 400
 	var specs []spec.Command
-	for _, c := range All(types.Table()) {
+	for _, c := range generic.All(types.Table()) {
 		if c.Since < "7.4" && c.Group.Module() == "" && c.Group != spec.Scripting { // the reference server is older and has no modules, and scripts need a Machine
 			specs = append(specs, c.Command)
 		}
@@ -46,13 +47,13 @@ func TestNotificationsRandom(t *testing.T) {
 	}
 	places = append(places, dbKey{1, "s0"}, dbKey{1, "l0"}, dbKey{1, "x0"})
 	real := observeRedis(t, "An", places)
-	known, err := supported.Query(real.conn)
+	known, err := supported.Query(real.Conn)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for seed := range sequences {
 		our := observeOurs(keyspace.AllClasses|keyspace.Creations, places)
-		real.do("FLUSHALL")
+		real.Do("FLUSHALL")
 		g := gen.New(uint64(seed), specs, func(command, token string) bool {
 			_, out := notCompared[command]
 			if token == "FAIL" { // Redis does not break a WATCH if BITFIELD only creates the key
@@ -60,7 +61,7 @@ func TestNotificationsRandom(t *testing.T) {
 			}
 			return !out && known.Has(command, token) && token != "*" && (token != "" || !blocking(command) || command == "xread" || command == "xreadgroup") && token != "BLOCK" && token != "BYLEX"
 		})
-		g.Now = our.now
+		g.Now = our.Now
 		var last []string
 		for range steps {
 			_, argv := g.Command()

@@ -1,4 +1,4 @@
-package generic
+package generic_test
 
 import (
 	"bytes"
@@ -14,9 +14,11 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
@@ -107,28 +109,28 @@ type observed interface {
 
 // ourObserved implements observed for RaftKV.
 type ourObserved struct {
-	*ours
+	*cmdtest.Store
 	watched []dbKey
 	events  keyspace.Events
 }
 
 func observeOurs(classes keyspace.Class, watched []dbKey) *ourObserved {
-	o := &ourObserved{ours: newOurs(2), watched: watched}
-	o.version = feature.Newest
-	o.space.SetNotifications(classes|keyspace.ByEvent, &o.events)
-	o.missed = func(db int, key []byte) { o.space.Txn(db, 0, 0).Notify(keyspace.Misses, "keymiss", key) }
+	o := &ourObserved{Store: cmdtest.NewStore(2), watched: watched}
+	o.Version = feature.Newest
+	o.Space.SetNotifications(classes|keyspace.ByEvent, &o.events)
+	o.Missed = func(db int, key []byte) { o.Space.Txn(db, 0, 0).Notify(keyspace.Misses, "keymiss", key) }
 	return o
 }
 
 func (o *ourObserved) run(args ...string) (out outcome) {
 	versions := func() (all []uint64) {
 		for _, p := range o.watched {
-			all = append(all, o.space.Version(p.db, []byte(p.key), o.now))
+			all = append(all, o.Space.Version(p.db, []byte(p.key), o.Now))
 		}
 		return all
 	}
 	before := versions()
-	o.do(args...)
+	o.Do(args...)
 	for i, now := range versions() {
 		if now != before[i] {
 			out.touched = append(out.touched, o.watched[i].String())
@@ -144,22 +146,23 @@ func (o *ourObserved) run(args ...string) (out outcome) {
 
 // realObserved implements observed for Redis, with one connection per watched key.
 type realObserved struct {
-	*realRedis
-	told     *realRedis
+	*cmdtest.Redis
+	t        *testing.T
+	told     *cmdtest.Redis
 	watched  []dbKey
-	watchers []*realRedis
+	watchers []*cmdtest.Redis
 }
 
 func observeServer(t *testing.T, ref *realredis.Reference, classes string, watched []dbKey) *realObserved {
 	t.Helper()
 	server := ref.Run(t, "--notify-keyspace-events", "E"+classes)
-	dial := func() *realRedis { return &realRedis{t, server.Client(t)} }
-	r := &realObserved{realRedis: dial(), told: dial(), watched: watched}
-	r.do("DEBUG", "SET-ACTIVE-EXPIRE", "0")
-	r.told.do("PSUBSCRIBE", "__keyevent@*")
+	dial := func() *cmdtest.Redis { return cmdtest.NewRedis(t, server.Client(t)) }
+	r := &realObserved{Redis: dial(), t: t, told: dial(), watched: watched}
+	r.Do("DEBUG", "SET-ACTIVE-EXPIRE", "0")
+	r.told.Do("PSUBSCRIBE", "__keyevent@*")
 	for _, p := range watched {
 		w := dial()
-		w.do("SELECT", strconv.Itoa(p.db))
+		w.Do("SELECT", strconv.Itoa(p.db))
 		r.watchers = append(r.watchers, w)
 	}
 	return r
@@ -167,20 +170,20 @@ func observeServer(t *testing.T, ref *realredis.Reference, classes string, watch
 
 func (r *realObserved) run(args ...string) (out outcome) {
 	r.eachWatcher("WATCH")
-	r.do(args...)
+	r.Do(args...)
 	for _, p := range r.watched {
-		r.do("OBJECT", "ENCODING", p.key) // removes an expired key without other events
+		r.Do("OBJECT", "ENCODING", p.key) // removes an expired key without other events
 	}
 	for i, reply := range r.eachWatcher("EXEC") {
 		if bytes.HasPrefix(reply, []byte("*-1")) {
 			out.touched = append(out.touched, r.watched[i].String())
 		}
 	}
-	if err := r.told.conn.Send([]byte("PING")); err != nil {
+	if err := r.told.Conn.Send([]byte("PING")); err != nil {
 		r.t.Fatal(err)
 	}
 	for {
-		message, err := r.told.conn.Receive()
+		message, err := r.told.Conn.Receive()
 		if err != nil {
 			r.t.Fatal(err)
 		}
@@ -201,7 +204,7 @@ func (r *realObserved) run(args ...string) (out outcome) {
 // eachWatcher makes every connection watch its key, or checks whether the watch still holds.
 func (r *realObserved) eachWatcher(what string) (replies [][]byte) {
 	for i, p := range r.watched {
-		c := r.watchers[i].conn
+		c := r.watchers[i].Conn
 		if what == "WATCH" {
 			_ = c.Send([]byte("WATCH"), []byte(p.key))
 		} else {
@@ -221,7 +224,7 @@ func (r *realObserved) eachWatcher(what string) (replies [][]byte) {
 		var reply []byte
 		for range n {
 			var err error
-			if reply, err = r.watchers[i].conn.Receive(); err != nil {
+			if reply, err = r.watchers[i].Conn.Receive(); err != nil {
 				r.t.Fatal(err)
 			}
 		}
@@ -281,7 +284,7 @@ func recordAll(t *testing.T, file string) {
 func TestNotificationsOfEveryWrite(t *testing.T) {
 	missing := map[string]bool{}
 	// The reference servers have no modules, so those types test their own notifications.
-	core := slices.DeleteFunc(All(types.Table()), func(c command.Command) bool { return c.Group.Module() != "" && (c.Group != spec.Search || c.HasKeys()) })
+	core := slices.DeleteFunc(generic.All(types.Table()), func(c command.Command) bool { return c.Group.Module() != "" && (c.Group != spec.Search || c.HasKeys()) })
 	for _, c := range declared(core) {
 		if strings.Contains(c.since, "write") {
 			missing[c.name] = true

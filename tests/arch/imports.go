@@ -269,6 +269,7 @@ var rules = []rule{
 	{"tests/support/golden", []string{"resp"}},
 	{"tests/support/supported", []string{"resp", "tests/support/realredis"}},
 	{"tests/internal/script", []string{"tests/**", "resp"}},
+	{"tests/support/cmdtest", []string{"fsm/command", "fsm/generic", "fsm/keyspace", "fsm/types", "resp", "resp/spec", "tests/support/realredis"}},
 	{"tests/support/peer", []string{"fsm", "fsm/entry", "fsm/system", "resp", "resp/spec"}},
 	{"tests/compat", []string{"tests/**", "fsm/entry", "fsm/rdb", "fsm/system", "resp", "resp/spec"}},
 	{"tests/security", []string{"tests/**", "fsm/system", "server/observe/auditlog"}},

@@ -1,19 +1,21 @@
 //go:build integration
 
-package generic
+package str_test
 
 import (
 	"bytes"
 	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
-func (g generator) bitKey() string {
+type bitGenerator struct{ cmdtest.Generator }
+
+func (g bitGenerator) bitKey() string {
 	if g.IntN(30) == 0 {
 		return "set"
 	}
@@ -21,7 +23,7 @@ func (g generator) bitKey() string {
 }
 
 // bitString returns a short or multi-chunk string, often with nearly uniform bits.
-func (g generator) bitString() string {
+func (g bitGenerator) bitString() string {
 	n := []int{0, 1, 2, 5, 9, 40, 4000, 5000, 65536, 70000, 140000}[g.IntN(11)]
 	b := bytes.Repeat([]byte{[]byte{0, 0xff, 0xa5}[g.IntN(3)]}, n)
 	for range g.IntN(3) {
@@ -32,49 +34,49 @@ func (g generator) bitString() string {
 	return string(b)
 }
 
-func (g generator) bitIndex() string {
-	return g.pick("0", "1", "3", "7", "8", "9", "15", "16", "100", "-1", "-2", "-8", "-9", "-100", "39999", "65535", "65536", "524288", "600000",
+func (g bitGenerator) bitIndex() string {
+	return g.Pick("0", "1", "3", "7", "8", "9", "15", "16", "100", "-1", "-2", "-8", "-9", "-100", "39999", "65535", "65536", "524288", "600000",
 		"9223372036854775807", "-9223372036854775808", strconv.Itoa(g.IntN(80)-40), strconv.Itoa(g.IntN(1_200_000)), "x")
 }
 
-func (g generator) bitOffset() string {
+func (g bitGenerator) bitOffset() string {
 	if g.IntN(4) > 0 {
 		return strconv.Itoa(g.IntN(300))
 	}
-	return g.pick("0", "7", "32767", "32768", "33000", "524287", "524288", "700000", "-1", "4294967296", "#0", "#3", "#70000", "#-1", "x", "", "#", "#9223372036854775807")
+	return g.Pick("0", "7", "32767", "32768", "33000", "524287", "524288", "700000", "-1", "4294967296", "#0", "#3", "#70000", "#-1", "x", "", "#", "#9223372036854775807")
 }
 
-func (g generator) encoding() string {
-	return g.pick("u1", "u8", "u63", "u64", "u0", "i1", "i8", "i64", "i65", "i", "", "x8", "u08", "u8\x00", "u"+strconv.Itoa(1+g.IntN(63)), "i"+strconv.Itoa(1+g.IntN(64)), "i"+strconv.Itoa(1+g.IntN(64)))
+func (g bitGenerator) encoding() string {
+	return g.Pick("u1", "u8", "u63", "u64", "u0", "i1", "i8", "i64", "i65", "i", "", "x8", "u08", "u8\x00", "u"+strconv.Itoa(1+g.IntN(63)), "i"+strconv.Itoa(1+g.IntN(64)), "i"+strconv.Itoa(1+g.IntN(64)))
 }
 
-func (g generator) bigNumber() string {
+func (g bitGenerator) bigNumber() string {
 	if g.IntN(2) == 0 {
 		return strconv.FormatInt(int64(g.Uint64())>>g.IntN(64), 10)
 	}
-	return g.pick("0", "1", "-1", "127", "128", "255", "256", "-128", "9223372036854775807", "-9223372036854775808", "x")
+	return g.Pick("0", "1", "-1", "127", "128", "255", "256", "-128", "9223372036854775807", "-9223372036854775808", "x")
 }
 
-func (g generator) fieldOps() (args []string) {
+func (g bitGenerator) fieldOps() (args []string) {
 	for range 1 + g.IntN(4) {
 		switch g.IntN(8) {
 		case 0, 1:
-			args = append(args, g.pick("GET", "get"), g.encoding(), g.bitOffset())
+			args = append(args, g.Pick("GET", "get"), g.encoding(), g.bitOffset())
 		case 2, 3, 4:
-			args = append(args, g.pick("INCRBY", "incrby"), g.encoding(), g.bitOffset(), g.bigNumber())
+			args = append(args, g.Pick("INCRBY", "incrby"), g.encoding(), g.bitOffset(), g.bigNumber())
 		case 5, 6:
-			args = append(args, g.pick("SET", "set"), g.encoding(), g.bitOffset(), g.bigNumber())
+			args = append(args, g.Pick("SET", "set"), g.encoding(), g.bitOffset(), g.bigNumber())
 		case 7:
-			args = append(args, "OVERFLOW", g.pick("WRAP", "SAT", "FAIL", "fail", "FOO"))
+			args = append(args, "OVERFLOW", g.Pick("WRAP", "SAT", "FAIL", "fail", "FOO"))
 		}
 	}
 	if g.IntN(20) == 0 {
-		args = append(args, g.pick("GET", "FOO", "SET u8 0"))
+		args = append(args, g.Pick("GET", "FOO", "SET u8 0"))
 	}
 	return args
 }
 
-func (g generator) bitCommand() []string {
+func (g bitGenerator) bitCommand() []string {
 	k := g.bitKey()
 	unit := func(args ...string) []string { // sometimes drops trailing arguments
 		return args[:len(args)-g.IntN(4)]
@@ -85,16 +87,16 @@ func (g generator) bitCommand() []string {
 	case 2:
 		return []string{"DEL", "b" + strconv.Itoa(g.IntN(5))}
 	case 3, 4:
-		return unit("BITCOUNT", k, g.bitIndex(), g.bitIndex(), g.pick("BIT", "BYTE", "bit", "FOO"))
+		return unit("BITCOUNT", k, g.bitIndex(), g.bitIndex(), g.Pick("BIT", "BYTE", "bit", "FOO"))
 	case 5, 6, 7:
-		return unit("BITPOS", k, g.pick("0", "1", "0", "1", "2", "x"), g.bitIndex(), g.bitIndex(), g.pick("BIT", "BYTE", "bit", "FOO"))
+		return unit("BITPOS", k, g.Pick("0", "1", "0", "1", "2", "x"), g.bitIndex(), g.bitIndex(), g.Pick("BIT", "BYTE", "bit", "FOO"))
 	case 8:
 		return []string{"GETBIT", k, g.bitOffset()}
 	case 9, 10:
-		return []string{"SETBIT", k, g.bitOffset(), g.pick("0", "1", "1", "2", "-1", "x")}
+		return []string{"SETBIT", k, g.bitOffset(), g.Pick("0", "1", "1", "2", "-1", "x")}
 	case 11, 12:
-		args := []string{"BITOP", g.pick("AND", "OR", "XOR", "NOT", "not", "FOO"), "b" + strconv.Itoa(g.IntN(5))}
-		return g.some(args, g.bitKey)
+		args := []string{"BITOP", g.Pick("AND", "OR", "XOR", "NOT", "not", "FOO"), "b" + strconv.Itoa(g.IntN(5))}
+		return g.Some(args, g.bitKey)
 	case 13:
 		return append([]string{"BITFIELD_RO", k}, g.fieldOps()...)
 	}
@@ -104,14 +106,14 @@ func (g generator) bitCommand() []string {
 // TestSameAsRedisBitmaps runs random bitmap commands and periodically compares the strings.
 func TestSameAsRedisBitmaps(t *testing.T) {
 	steps := tier.Size(4000, 20000)
-	withRedis70(t, func(t *testing.T, real *realRedis, our *ours) {
-		g := generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 6))}
+	cmdtest.WithRedis70(t, func(t *testing.T, real *cmdtest.Redis, our *cmdtest.Store) {
+		g := bitGenerator{cmdtest.NewGenerator(uint64(our.Out.Proto()), 6)}
 		var last []string
 		errors := 0
 		check := func(args ...string) {
 			t.Helper()
 			last = append(last[max(0, len(last)-8):], fmt.Sprintf("%.90q", args))
-			got, want := our.do(args...), real.do(args...)
+			got, want := our.Do(args...), real.Do(args...)
 			if !bytes.Equal(got, want) {
 				t.Fatalf("after %s\n got %.300q\nwant %.300q", strings.Join(last, "\n"), got, want)
 			}
@@ -126,7 +128,7 @@ func TestSameAsRedisBitmaps(t *testing.T) {
 				check("GET", "b"+strconv.Itoa(g.IntN(5)))
 			}
 			if step%500 == 0 {
-				our.space.Snapshot() // force copy-on-write
+				our.Space.Snapshot() // force copy-on-write
 			}
 		}
 		if errors > steps/2 {

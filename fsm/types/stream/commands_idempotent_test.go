@@ -1,4 +1,4 @@
-package generic
+package stream_test
 
 import (
 	"strconv"
@@ -9,51 +9,52 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/types/stream"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 	"github.com/raftkv/raftkv/tests/support/overrides"
 )
 
 // streamRig runs stream commands at a given cluster version, on a clock that starts at 1000 s.
 type streamRig struct {
-	*ours
+	*cmdtest.Store
 	t *testing.T
 }
 
 func newStreamRig(t *testing.T, version uint64) streamRig {
-	r := streamRig{newOurs(2), t}
-	r.now, r.version = 1_000_000, version
+	r := streamRig{cmdtest.NewStore(2), t}
+	r.Now, r.Version = 1_000_000, version
 	return r
 }
 
 // want checks that the reply to line, with its lines joined by spaces, contains part.
 func (r streamRig) want(line, part string) {
 	r.t.Helper()
-	if got := strings.ReplaceAll(string(r.do(strings.Fields(line)...)), "\r\n", " "); !strings.Contains(got, part) {
+	if got := strings.ReplaceAll(string(r.Do(strings.Fields(line)...)), "\r\n", " "); !strings.Contains(got, part) {
 		r.t.Errorf("%.80s: got %q, want it to contain %q", line, got, part)
 	}
 }
 
 func (r streamRig) stream(key string) *stream.Stream {
-	s, _, _ := keyspace.Find[*stream.Stream](r.space.View(0, r.instant()), []byte(key))
+	s, _, _ := keyspace.Find[*stream.Stream](r.Space.View(0, r.Instant()), []byte(key))
 	return s
 }
 
 func (r streamRig) dump(key string) string {
-	reply, _ := resp.Parse(r.do("DUMP", key))
+	reply, _ := resp.Parse(r.Do("DUMP", key))
 	return string(reply.Str)
 }
 
 func TestIdempotentIDsExpire(t *testing.T) {
 	r := newStreamRig(t, feature.StreamRefs)
 	r.want("XADD s IDMP p a * f v", "1000000-0")
-	r.now += 50_000
+	r.Now += 50_000
 	r.want("XADD s IDMP p b * f v", "1050000-0")
-	r.now += 49_999
+	r.Now += 49_999
 	r.want("XADD s IDMP p a * f v", "1000000-0")
-	r.now++
+	r.Now++
 	r.want("XINFO STREAM s", "pids-tracked :1 $12 iids-tracked :1 ")
 	r.want("XADD s IDMP p a * f v", "1100000-0")
 	r.want("XADD s IDMP p b * f v", "1050000-0")
-	r.now += 100_000
+	r.Now += 100_000
 	r.want("XINFO STREAM s", "pids-tracked :0 $12 iids-tracked :0 ")
 }
 
@@ -61,13 +62,13 @@ func TestIdempotentIDsExpire(t *testing.T) {
 func TestIdleProducersAreSwept(t *testing.T) {
 	r := newStreamRig(t, feature.StreamRefs)
 	for i := range 1000 {
-		r.now += 10_000
+		r.Now += 10_000
 		r.want("XADD s MAXLEN 0 IDMP p"+strconv.Itoa(i)+" a * f v", "-0")
 	}
 	if got := r.stream("s").Idempotency().Stored(); got != 10 {
 		t.Errorf("%d IIDs are stored, want 10", got)
 	}
-	r.now += 100_000
+	r.Now += 100_000
 	for range 3 {
 		r.want("XADD s MAXLEN 0 * f v", "-")
 	}
@@ -80,10 +81,10 @@ func TestIdleProducersAreSwept(t *testing.T) {
 func TestRetentionSettingsApplyToNewStreams(t *testing.T) {
 	r := newStreamRig(t, feature.StreamRefs)
 	r.want("XADD old * f v", "-0")
-	r.space.Configure(overrides.Settings{"stream-idmp-duration": 5, "stream-idmp-maxsize": 7})
+	r.Space.Configure(overrides.Settings{"stream-idmp-duration": 5, "stream-idmp-maxsize": 7})
 	r.want("XADD added * f v", "-0")
 	r.want("XGROUP CREATE made g 0 MKSTREAM", "+OK")
-	r.do("RESTORE", "restored", "0", r.dump("old"))
+	r.Do("RESTORE", "restored", "0", r.dump("old"))
 	for _, key := range []string{"added", "made", "restored"} {
 		r.want("XINFO STREAM "+key, "idmp-duration :5 $12 idmp-maxsize :7 ")
 	}
@@ -98,7 +99,7 @@ func TestStreamInfoWithAllFields(t *testing.T) {
 	r.want("XGROUP CREATE s g 0", "+OK")
 	r.want("XINFO STREAM s", "*20 ")
 	r.want("XINFO STREAM s FULL", "*14 $4 name $1 g ")
-	r.space.Configure(overrides.Settings{"stream-info-all-fields": 1})
+	r.Space.Configure(overrides.Settings{"stream-info-all-fields": 1})
 	r.want("XINFO STREAM s", "*32 ")
 	r.want("XINFO STREAM s", "1-0 "+unused+"$6 groups ")
 	r.want("XINFO STREAM s FULL", "1-0 "+unused+"$7 entries ")
@@ -113,7 +114,7 @@ func TestStreamRefsAreGated(t *testing.T) {
 		current.want(line, "")
 	}
 	r := newStreamRig(t, feature.StreamRefs-1)
-	r.do("RESTORE", "s", "0", current.dump("s"))
+	r.Do("RESTORE", "s", "0", current.dump("s"))
 	for _, tt := range [][2]string{
 		{"XINFO STREAM s", "*20 "},
 		{"XINFO CONSUMERS s g", "name $0  $7 pending :1 "},
@@ -135,9 +136,9 @@ func TestClaimOrder(t *testing.T) {
 	for _, line := range []string{"XADD s 1 f v", "XADD s 2 f v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g a CLAIM 9 STREAMS s >", "XCLAIM s g a 0 1"} {
 		r.want(line, "")
 	}
-	r.now += 99
+	r.Now += 99
 	r.want("XREADGROUP GROUP g b CLAIM 100 STREAMS s >", "*-1")
-	r.now++
+	r.Now++
 	r.want("XREADGROUP GROUP g b CLAIM 100 COUNT 1 STREAMS s >", "*1 *4 $3 2-0 *2 $1 f $1 v :100 :1 ")
 	r.want("XREADGROUP GROUP g b CLAIM 100 STREAMS s >", "*1 *4 $3 1-0 *2 $1 f $1 v :100 :2 ")
 }

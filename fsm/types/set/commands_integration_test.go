@@ -1,17 +1,17 @@
 //go:build integration
 
-package generic
+package set_test
 
 import (
 	"bytes"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
@@ -54,8 +54,10 @@ func sameSetReply(t *testing.T, args []string, got, want []byte) bool {
 	return false
 }
 
+type setGenerator struct{ cmdtest.Generator }
+
 // setMember returns an integer of any width, an integer-like string or another string.
-func (g generator) setMember(kind int) string {
+func (g setGenerator) setMember(kind int) string {
 	switch {
 	case kind == 0 || kind == 1 && g.IntN(30) > 0:
 		return strconv.Itoa(g.IntN(60) - 20)
@@ -64,75 +66,68 @@ func (g generator) setMember(kind int) string {
 	case g.IntN(20) == 0:
 		return strings.Repeat("x", 60+g.IntN(8))
 	}
-	return g.pick("32768", "-32769", "2147483648", "9223372036854775807", "-9223372036854775808", "9223372036854775808", "-0", "+1", "01", "", " 1", "a\x00b", "x", "y")
+	return g.Pick("32768", "-32769", "2147483648", "9223372036854775807", "-9223372036854775808", "9223372036854775808", "-0", "+1", "01", "", " 1", "a\x00b", "x", "y")
 }
 
-func (g generator) setKey() string {
+func (g setGenerator) setKey() string {
 	if g.IntN(40) == 0 {
 		return "string"
 	}
 	return "s" + strconv.Itoa(g.IntN(6))
 }
 
-func (g generator) some(args []string, one func() string) []string {
-	for range 1 + g.IntN(4)*g.IntN(3) {
-		args = append(args, one())
-	}
-	return args
-}
-
-func (g generator) setCommand() []string {
+func (g setGenerator) setCommand() []string {
 	k, kind := g.setKey(), g.IntN(4)
 	member := func() string { return g.setMember(kind) }
 	switch g.IntN(24) {
 	case 0, 1, 2, 3, 4:
-		return g.some([]string{"SADD", k}, member)
+		return g.Some([]string{"SADD", k}, member)
 	case 5:
 		args := []string{"SADD", k}
 		from, n := g.IntN(500), g.IntN(300)
 		for i := range n {
-			args = append(args, g.pick("", "", "", "n")+strconv.Itoa(from+i))
+			args = append(args, g.Pick("", "", "", "n")+strconv.Itoa(from+i))
 		}
 		return append(args, "7")
 	case 6, 7:
-		return g.some([]string{"SREM", k}, member)
+		return g.Some([]string{"SREM", k}, member)
 	case 8:
-		return g.some([]string{"SMISMEMBER", k}, member)
+		return g.Some([]string{"SMISMEMBER", k}, member)
 	case 9:
 		return []string{"SISMEMBER", k, member()}
 	case 10:
-		return []string{g.pick("SCARD", "SMEMBERS"), k}
+		return []string{g.Pick("SCARD", "SMEMBERS"), k}
 	case 11, 12:
 		return []string{"SMOVE", k, g.setKey(), member()}
 	case 13, 14:
-		return g.some([]string{g.pick("SUNION", "SINTER", "SDIFF")}, g.setKey)
+		return g.Some([]string{g.Pick("SUNION", "SINTER", "SDIFF")}, g.setKey)
 	case 15, 16, 17:
-		return g.some([]string{g.pick("SUNIONSTORE", "SINTERSTORE", "SDIFFSTORE"), k}, g.setKey)
+		return g.Some([]string{g.Pick("SUNIONSTORE", "SINTERSTORE", "SDIFFSTORE"), k}, g.setKey)
 	case 18:
-		args := append([]string{"SINTERCARD", g.pick("1", "2", "2", "3", "0", "x")}, k, g.setKey())
-		return g.with(args, "LIMIT", "limit", "0", "2", "-1", "x")
+		args := append([]string{"SINTERCARD", g.Pick("1", "2", "2", "3", "0", "x")}, k, g.setKey())
+		return g.With(args, "LIMIT", "limit", "0", "2", "-1", "x")
 	case 19:
-		return []string{g.pick("SPOP", "SRANDMEMBER"), k}
+		return []string{g.Pick("SPOP", "SRANDMEMBER"), k}
 	case 20:
-		return []string{"SPOP", k, g.pick("0", "1", "3", "50", "300", "10000", g.integer())}
+		return []string{"SPOP", k, g.Pick("0", "1", "3", "50", "300", "10000", g.Integer())}
 	case 21:
-		return []string{"SRANDMEMBER", k, g.pick("0", "1", "3", "100", "10000", "-1", "-50", "-9223372036854775808", "x")}
+		return []string{"SRANDMEMBER", k, g.Pick("0", "1", "3", "100", "10000", "-1", "-50", "-9223372036854775808", "x")}
 	case 22:
-		return g.with([]string{"SSCAN", k, "0"}, "MATCH", "*", "COUNT", "100", "TYPE", "x")
+		return g.With([]string{"SSCAN", k, "0"}, "MATCH", "*", "COUNT", "100", "TYPE", "x")
 	}
-	return []string{g.pick("DEL", "TYPE"), "s" + strconv.Itoa(g.IntN(6))}
+	return []string{g.Pick("DEL", "TYPE"), "s" + strconv.Itoa(g.IntN(6))}
 }
 
 // TestSameAsRedisSets runs random set commands and periodically compares members and encodings.
 func TestSameAsRedisSets(t *testing.T) {
 	steps := tier.Size(3000, 12000)
-	withRedis(t, func(t *testing.T, real *realRedis, our *ours) {
-		g := generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 5))}
+	cmdtest.WithRedis(t, func(t *testing.T, real *cmdtest.Redis, our *cmdtest.Store) {
+		g := setGenerator{cmdtest.NewGenerator(uint64(our.Out.Proto()), 5)}
 		var last []string
 		check := func(args ...string) {
 			t.Helper()
 			last = append(last[max(0, len(last)-8):], fmt.Sprintf("%.90q", args))
-			if got, want := our.do(args...), real.do(args...); !sameSetReply(t, args, got, want) {
+			if got, want := our.Do(args...), real.Do(args...); !sameSetReply(t, args, got, want) {
 				t.Fatalf("after %s\n got %.300q\nwant %.300q", strings.Join(last, "\n"), got, want)
 			}
 		}
@@ -152,7 +147,7 @@ func TestSameAsRedisSets(t *testing.T) {
 				}
 			}
 			if step%500 == 0 {
-				our.space.Snapshot() // force copy-on-write
+				our.Space.Snapshot() // force copy-on-write
 			}
 		}
 	})

@@ -1,10 +1,9 @@
 //go:build integration
 
-package generic
+package stream_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,16 +11,17 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 	"github.com/raftkv/raftkv/tests/support/overrides"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
-func withRedis88(t *testing.T, test func(t *testing.T, real *realRedis, our *ours)) {
+func withRedis88(t *testing.T, test func(t *testing.T, real *cmdtest.Redis, our *cmdtest.Store)) {
 	t.Helper()
-	withServer(t, func(t *testing.T, our *ours) *realRedis {
-		our.version = feature.StreamRefs
-		return &realRedis{t, realredis.Redis8.Run(t).Client(t)}
+	cmdtest.WithServer(t, func(t *testing.T, our *cmdtest.Store) *cmdtest.Redis {
+		our.Version = feature.StreamRefs
+		return cmdtest.NewRedis(t, realredis.Redis8.Run(t).Client(t))
 	}, test)
 }
 
@@ -51,11 +51,11 @@ func without88Noise(v any) any {
 	return clean
 }
 
-func checkStream88(t *testing.T, our *ours, real *realRedis, args ...string) {
+func checkStream88(t *testing.T, our *cmdtest.Store, real *cmdtest.Redis, args ...string) {
 	t.Helper()
-	want := real.do(args...)
-	our.now = time.Now().UnixMilli()
-	got := our.do(args...)
+	want := real.Do(args...)
+	our.Now = time.Now().UnixMilli()
+	got := our.Do(args...)
 	a, _ := tree(got)
 	b, _ := tree(want)
 	if !sameStreamReply(without88Noise(a), without88Noise(b), false) {
@@ -65,7 +65,7 @@ func checkStream88(t *testing.T, our *ours, real *realRedis, args ...string) {
 
 // TestStreamsSameAsRedis88Directed runs the script of the older commands against Redis 8.8.
 func TestStreamsSameAsRedis88Directed(t *testing.T) {
-	withRedis88(t, func(t *testing.T, real *realRedis, our *ours) {
+	withRedis88(t, func(t *testing.T, real *cmdtest.Redis, our *cmdtest.Store) {
 		for line := range strings.Lines(strings.TrimSpace(streamScript)) {
 			checkStream88(t, our, real, strings.Fields(line)...)
 		}
@@ -75,13 +75,13 @@ func TestStreamsSameAsRedis88Directed(t *testing.T) {
 // TestStreamsSameAsRedis88Random mixes the commands of Redis 8 into the older ones, and exchanges
 // DUMP payloads in both directions.
 func TestStreamsSameAsRedis88Random(t *testing.T) {
-	withRedis88(t, func(t *testing.T, real *realRedis, our *ours) {
+	withRedis88(t, func(t *testing.T, real *cmdtest.Redis, our *cmdtest.Store) {
 		for seed := range uint64(tier.Size(2, 20)) {
 			checkStream88(t, our, real, "FLUSHALL")
 			entries := []int{100, 4}[seed%2]
-			our.space.Configure(overrides.Settings{"stream-node-max-entries": entries})
-			real.do("CONFIG", "SET", "stream-node-max-entries", strconv.Itoa(entries))
-			g := &streamGenerator{generator: generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), seed))}}
+			our.Space.Configure(overrides.Settings{"stream-node-max-entries": entries})
+			real.Do("CONFIG", "SET", "stream-node-max-entries", strconv.Itoa(entries))
+			g := &streamGenerator{Generator: cmdtest.NewGenerator(uint64(our.Out.Proto()), seed)}
 			var last []string
 			for step := range 2000 {
 				for _, args := range g.next88() {
@@ -92,7 +92,7 @@ func TestStreamsSameAsRedis88Random(t *testing.T) {
 				}
 				if step%100 == 99 {
 					exchangeStream(t, our, real, "s"+strconv.Itoa(g.IntN(3)))
-					our.space.Snapshot() // force copy-on-write
+					our.Space.Snapshot() // force copy-on-write
 				}
 			}
 		}
@@ -100,19 +100,19 @@ func TestStreamsSameAsRedis88Random(t *testing.T) {
 }
 
 // exchangeStream restores each side's payload of key on the other side and compares the results.
-func exchangeStream(t *testing.T, our *ours, real *realRedis, key string) {
+func exchangeStream(t *testing.T, our *cmdtest.Store, real *cmdtest.Redis, key string) {
 	t.Helper()
-	ourPayload, _ := tree(our.do("DUMP", key))
-	itsPayload, _ := tree(real.do("DUMP", key))
+	ourPayload, _ := tree(our.Do("DUMP", key))
+	itsPayload, _ := tree(real.Do("DUMP", key))
 	if len(ourPayload.(string)) < 10 {
 		return // no such key
 	}
-	if reply := real.do("RESTORE", "copy", "0", itsPayload.(string)[1:], "REPLACE"); reply[0] == '-' {
+	if reply := real.Do("RESTORE", "copy", "0", itsPayload.(string)[1:], "REPLACE"); reply[0] == '-' {
 		return // Redis can reach states that it does not load
 	}
 	for _, reply := range [][]byte{
-		our.do("RESTORE", "copy", "0", itsPayload.(string)[1:], "REPLACE"),
-		real.do("RESTORE", "copy", "0", ourPayload.(string)[1:], "REPLACE"),
+		our.Do("RESTORE", "copy", "0", itsPayload.(string)[1:], "REPLACE"),
+		real.Do("RESTORE", "copy", "0", ourPayload.(string)[1:], "REPLACE"),
 	} {
 		if reply[0] == '-' {
 			t.Fatalf("RESTORE of %s: %s", key, reply)
@@ -133,9 +133,9 @@ const releasedOnly = "1000000000000"
 // next88 is like next but includes the commands and options of Redis 8.
 func (g *streamGenerator) next88() [][]string {
 	n := g.IntN(3)
-	key, group, consumer := "s"+strconv.Itoa(n), g.pick("g", "h"), g.pick("alice", "bob", "")
+	key, group, consumer := "s"+strconv.Itoa(n), g.Pick("g", "h"), g.Pick("alice", "bob", "")
 	id := func() string {
-		return strconv.Itoa(9_000_000_000_000+g.top[n]-g.IntN(min(g.top[n], 25)+1)) + g.pick("", "", "", "-1")
+		return strconv.Itoa(9_000_000_000_000+g.top[n]-g.IntN(min(g.top[n], 25)+1)) + g.Pick("", "", "", "-1")
 	}
 	ids := func(args ...string) []string {
 		count := 1 + g.IntN(8)
@@ -145,10 +145,10 @@ func (g *streamGenerator) next88() [][]string {
 		}
 		return args
 	}
-	mode := g.pick("KEEPREF", "DELREF", "ACKED", "acked")
-	trim := []string{"MAXLEN", g.pick("=", "~"), strconv.Itoa(g.IntN(40))}
+	mode := g.Pick("KEEPREF", "DELREF", "ACKED", "acked")
+	trim := []string{"MAXLEN", g.Pick("=", "~"), strconv.Itoa(g.IntN(40))}
 	if g.IntN(2) == 0 {
-		trim = []string{"MINID", g.pick("=", "~"), id()}
+		trim = []string{"MINID", g.Pick("=", "~"), id()}
 	}
 	if trim[1] == "~" && g.IntN(3) == 0 {
 		trim = append(trim, "LIMIT", strconv.Itoa(g.IntN(12)))
@@ -166,23 +166,23 @@ func (g *streamGenerator) next88() [][]string {
 	case 4:
 		return [][]string{anchor, slices.Concat([]string{"XADD", key, mode}, trim, []string{"*", "f", "v"}), info}
 	case 5, 6:
-		args := ids("XNACK", key, group, g.pick("SILENT", "FAIL", "FATAL"))
-		return [][]string{g.with(args, "FORCE", "FORCE", "RETRYCOUNT", "2"), {"XPENDING", key, group, "-", "+", "99"}}
+		args := ids("XNACK", key, group, g.Pick("SILENT", "FAIL", "FATAL"))
+		return [][]string{g.With(args, "FORCE", "FORCE", "RETRYCOUNT", "2"), {"XPENDING", key, group, "-", "+", "99"}}
 	case 7, 8:
 		args := []string{"XREADGROUP", "GROUP", group, consumer, "CLAIM", releasedOnly, "COUNT", strconv.Itoa(g.IntN(6))}
-		return [][]string{append(g.with(args, "NOACK"), "STREAMS", key, g.pick(">", ">", ">", "0")), info}
+		return [][]string{append(g.With(args, "NOACK"), "STREAMS", key, g.Pick(">", ">", ">", "0")), info}
 	case 9, 10:
-		once := []string{"IDMP", g.pick("p", "q"), strconv.Itoa(g.IntN(6))}
+		once := []string{"IDMP", g.Pick("p", "q"), strconv.Itoa(g.IntN(6))}
 		if g.IntN(2) == 0 {
-			once = []string{"IDMPAUTO", g.pick("p", "q")}
+			once = []string{"IDMPAUTO", g.Pick("p", "q")}
 		}
-		entry := strings.Fields(g.pick("* a 1 b 2", "* b 2 a 1", "* a 1 a 1", "* a1 b", "* a 1b", "* a "+strings.Repeat("x", 2000)))
+		entry := strings.Fields(g.Pick("* a 1 b 2", "* b 2 a 1", "* a 1 a 1", "* a1 b", "* a 1b", "* a "+strings.Repeat("x", 2000)))
 		return [][]string{anchor, slices.Concat([]string{"XADD", key}, once, entry), info[:3]}
 	case 11:
 		if g.IntN(3) == 0 {
-			return [][]string{{"XCFGSET", key, g.pick("IDMP-MAXSIZE", "IDMP-DURATION"), g.pick("2", "3", "100")}, info[:3]}
+			return [][]string{{"XCFGSET", key, g.Pick("IDMP-MAXSIZE", "IDMP-DURATION"), g.Pick("2", "3", "100")}, info[:3]}
 		}
-		return [][]string{{"XIDMPRECORD", key, g.pick("p", "q"), strconv.Itoa(g.IntN(6)), id()}, info[:3]}
+		return [][]string{{"XIDMPRECORD", key, g.Pick("p", "q"), strconv.Itoa(g.IntN(6)), id()}, info[:3]}
 	}
 	// Do not exhaust the IDs: Redis counts the producer of the XADD that then fails.
 	return slices.DeleteFunc(g.next(), func(args []string) bool { return args[0] == "XSETID" && strings.HasPrefix(args[2], "184467") })

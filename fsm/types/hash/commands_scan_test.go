@@ -1,20 +1,22 @@
-package generic
+package hash_test
 
 import (
 	"fmt"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 )
 
 // TestHScanWalksEverything iterates with HSCAN as a client would.
 func TestHScanWalksEverything(t *testing.T) {
-	o := newOurs(2)
+	o := cmdtest.NewStore(2)
 	for i := range 3000 {
-		o.do("HSET", "h", fmt.Sprintf("field:%d", i), strconv.Itoa(i))
+		o.Do("HSET", "h", fmt.Sprintf("field:%d", i), strconv.Itoa(i))
 	}
 	for i := range 1000 { // expiry moves these fields to another table
-		o.do("HEXPIRE", "h", "100", "FIELDS", "1", fmt.Sprintf("field:%d", i*3))
+		o.Do("HEXPIRE", "h", "100", "FIELDS", "1", fmt.Sprintf("field:%d", i*3))
 	}
 	for _, tc := range []struct {
 		options []string
@@ -27,7 +29,7 @@ func TestHScanWalksEverything(t *testing.T) {
 	} {
 		seen, calls := map[string]bool{}, 0
 		for cursor := "0"; ; calls++ {
-			reply, _ := parseReply(t, o.do(append([]string{"HSCAN", "h", cursor}, tc.options...)...))
+			reply, _ := cmdtest.ParseReply(t, o.Do(append([]string{"HSCAN", "h", cursor}, tc.options...)...))
 			cursor = reply.([]any)[0].(string)
 			pairs := reply.([]any)[1].([]any)
 			for i := 0; i < len(pairs); i += 2 {
@@ -51,20 +53,20 @@ func TestHScanWalksEverything(t *testing.T) {
 // each form of the command.
 func TestHRandFieldIsUniform(t *testing.T) {
 	for _, large := range []bool{false, true} {
-		o := newOurs(2)
+		o := cmdtest.NewStore(2)
 		const fields = 30
 		for i := range fields {
-			o.do("HSET", "h", strconv.Itoa(i), "v", "gone"+strconv.Itoa(i), "v")
-			o.do("HPEXPIRE", "h", "10", "FIELDS", "1", "gone"+strconv.Itoa(i))
+			o.Do("HSET", "h", strconv.Itoa(i), "v", "gone"+strconv.Itoa(i), "v")
+			o.Do("HPEXPIRE", "h", "10", "FIELDS", "1", "gone"+strconv.Itoa(i))
 			if i%2 == 0 {
-				o.do("HEXPIRE", "h", strconv.Itoa(100+i), "FIELDS", "1", strconv.Itoa(i))
+				o.Do("HEXPIRE", "h", strconv.Itoa(100+i), "FIELDS", "1", strconv.Itoa(i))
 			}
 		}
 		if large {
-			o.do("HSET", "h", "x", strings.Repeat("v", 65))
-			o.do("HDEL", "h", "x")
+			o.Do("HSET", "h", "x", strings.Repeat("v", 65))
+			o.Do("HDEL", "h", "x")
 		}
-		o.now += 10
+		o.Now += 10
 		for _, count := range []string{"", "1", "7", "20", "-7"} {
 			seen, all := map[string]int{}, 0
 			for range 3000 {
@@ -72,7 +74,7 @@ func TestHRandFieldIsUniform(t *testing.T) {
 				if count == "" {
 					args = args[:2]
 				}
-				reply, _ := parseReply(t, o.do(args...))
+				reply, _ := cmdtest.ParseReply(t, o.Do(args...))
 				list, ok := reply.([]any)
 				if !ok {
 					list = []any{reply}

@@ -1,17 +1,18 @@
 //go:build nightly
 
-package generic
+package str_test
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 )
 
 // TestHugeBitmap exercises the highest valid bit offset.
 func TestHugeBitmap(t *testing.T) {
-	our := newOurs(2)
+	our := cmdtest.NewStore(2)
 	for _, tt := range []struct{ line, want string }{
 		{"SETBIT k 4294967295 1", ":0"},
 		{"SETBIT k 4294967296 1", "-" + string(resp.ErrBitOffset)},
@@ -30,7 +31,7 @@ func TestHugeBitmap(t *testing.T) {
 		{"BITFIELD k SET u8 4294967288 7", "*1\r\n:254"},
 		{"STRLEN k", ":536870912"},
 	} {
-		if got := string(our.do(strings.Split(tt.line, " ")...)); got != tt.want+"\r\n" {
+		if got := string(our.Do(strings.Split(tt.line, " ")...)); got != tt.want+"\r\n" {
 			t.Errorf("%s: %q, want %q", tt.line, got, tt.want)
 		}
 	}

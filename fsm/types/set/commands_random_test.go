@@ -1,4 +1,4 @@
-package generic
+package set_test
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
@@ -20,7 +21,7 @@ func TestPicks(t *testing.T) {
 		n            int
 	}{{"integers", "%d", 100}, {"packed", "m%d", 100}, {"large", "m%d", 1000}} {
 		t.Run(tt.name, func(t *testing.T) {
-			our := newOurs(2)
+			our := cmdtest.NewStore(2)
 			add := []string{"SADD", "s"}
 			for i := range tt.n {
 				add = append(add, fmt.Sprintf(tt.format, i))
@@ -28,7 +29,7 @@ func TestPicks(t *testing.T) {
 			picks := map[string]int{}
 			count := func(distinct bool, args ...string) {
 				t.Helper()
-				v, err := resp.Parse(our.do(args...))
+				v, err := resp.Parse(our.Do(args...))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -46,11 +47,11 @@ func TestPicks(t *testing.T) {
 			for _, part := range []int{1, tt.n / 10, tt.n / 2, tt.n - 5, tt.n - 1} {
 				rounds := tier.Size(100, 400) * tt.n / 100 / max(part/10, 1)
 				for range rounds {
-					our.do(add...)
+					our.Do(add...)
 					count(true, "SRANDMEMBER", "s", strconv.Itoa(part))
 					count(false, "SRANDMEMBER", "s", strconv.Itoa(-part))
 					count(true, "SPOP", "s", strconv.Itoa(part))
-					if got := string(our.do("SCARD", "s")); got != fmt.Sprintf(":%d\r\n", tt.n-part) {
+					if got := string(our.Do("SCARD", "s")); got != fmt.Sprintf(":%d\r\n", tt.n-part) {
 						t.Fatalf("%s members are left of %d after SPOP %d", got, tt.n, part)
 					}
 				}
@@ -67,15 +68,15 @@ func TestPicks(t *testing.T) {
 
 // Sampling with repeats has a reply size limit.
 func TestPicksAreBounded(t *testing.T) {
-	our := newOurs(2)
-	our.do("SADD", "long", strings.Repeat("x", 1<<20))
-	our.do("SADD", "short", "1")
+	our := cmdtest.NewStore(2)
+	our.Do("SADD", "long", strings.Repeat("x", 1<<20))
+	our.Do("SADD", "short", "1")
 	for _, args := range [][]string{{"long", "-9223372036854775807"}, {"long", "-520"}, {"short", "-9223372036854775807"}, {"short", "-30000000"}} {
-		if got := our.do("SRANDMEMBER", args[0], args[1]); string(got) != "-"+string(resp.ErrReplyTooLong)+"\r\n" {
+		if got := our.Do("SRANDMEMBER", args[0], args[1]); string(got) != "-"+string(resp.ErrReplyTooLong)+"\r\n" {
 			t.Errorf("SRANDMEMBER %q: %.100q", args, got)
 		}
 	}
-	if got := our.do("SRANDMEMBER", "short", "-1000000"); !bytes.HasPrefix(got, []byte("*1000000\r\n$1\r\n1\r\n")) {
+	if got := our.Do("SRANDMEMBER", "short", "-1000000"); !bytes.HasPrefix(got, []byte("*1000000\r\n$1\r\n1\r\n")) {
 		t.Errorf("a million picks: %.100q", got)
 	}
 }

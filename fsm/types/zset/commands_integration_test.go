@@ -1,6 +1,6 @@
 //go:build integration
 
-package generic
+package zset_test
 
 import (
 	"bytes"
@@ -11,23 +11,24 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // zsetGenerator produces sorted set commands. z1 and z2 are small with varied scores, big is large,
 // lex and lexbig have a single score each, and d holds results.
-type zsetGenerator struct{ generator }
+type zsetGenerator struct{ cmdtest.Generator }
 
 func (g zsetGenerator) zkey() string {
 	if g.IntN(40) == 0 {
-		return g.pick("none", "string")
+		return g.Pick("none", "string")
 	}
-	return g.pick("z1", "z2", "z1", "z2", "big", "d", "lex", "lexbig")
+	return g.Pick("z1", "z2", "z1", "z2", "big", "d", "lex", "lexbig")
 }
 
 func (g zsetGenerator) member() string {
 	if g.IntN(30) == 0 {
-		return g.pick("", "\x00", "\xff\xfe", "m\x001", "12", "-5")
+		return g.Pick("", "\x00", "\xff\xfe", "m\x001", "12", "-5")
 	}
 	return "m" + strconv.Itoa(g.IntN(40))
 }
@@ -35,9 +36,9 @@ func (g zsetGenerator) member() string {
 func (g zsetGenerator) score() string {
 	switch g.IntN(10) {
 	case 0:
-		return g.pick("inf", "-inf", "+inf", "Infinity", "-0", "0", "1e308", "-1e308", "5e-324", "0.1", "3.0000000000000004")
+		return g.Pick("inf", "-inf", "+inf", "Infinity", "-0", "0", "1e308", "-1e308", "5e-324", "0.1", "3.0000000000000004")
 	case 1:
-		return g.pick("nan", "abc", "", " 1", "1 ", "0x10", "0x1.8p1", "1e", "1e400", "1e-400", "1_0", ".5", "5.", "+3", "--3", "1e5000")
+		return g.Pick("nan", "abc", "", " 1", "1 ", "0x10", "0x1.8p1", "1e", "1e400", "1e-400", "1_0", ".5", "5.", "+3", "--3", "1e5000")
 	case 2:
 		return strconv.FormatFloat(g.NormFloat64()*1000, 'g', -1, 64)
 	}
@@ -46,21 +47,21 @@ func (g zsetGenerator) score() string {
 
 func (g zsetGenerator) bound() string {
 	if g.IntN(20) == 0 {
-		return g.pick("", "(", "(abc", "((1", "[1", "1\x00x", "(-inf", "(inf", "nan", " 1", "( 1")
+		return g.Pick("", "(", "(abc", "((1", "[1", "1\x00x", "(-inf", "(inf", "nan", " 1", "( 1")
 	}
-	return g.pick("", "", "(") + g.score()
+	return g.Pick("", "", "(") + g.score()
 }
 
 func (g zsetGenerator) lexBound() string {
 	if g.IntN(20) == 0 {
-		return g.pick("", "m1", "-x", "+x", "-\x00", "[", "(")
+		return g.Pick("", "m1", "-x", "+x", "-\x00", "[", "(")
 	}
-	return g.pick("-", "+", "["+g.member(), "("+g.member(), "["+g.member(), "["+g.member())
+	return g.Pick("-", "+", "["+g.member(), "("+g.member(), "["+g.member(), "["+g.member())
 }
 
 func (g zsetGenerator) rank() string {
 	if g.IntN(30) == 0 {
-		return g.integer()
+		return g.Integer()
 	}
 	return strconv.Itoa(g.IntN(60) - 30)
 }
@@ -85,10 +86,10 @@ func (g zsetGenerator) maybe(args []string, option ...string) []string {
 }
 
 // lexKey returns a key whose lexicographic ranges are deterministic: small or with a single score.
-func (g zsetGenerator) lexKey() string { return g.pick("z1", "z2", "lex", "lexbig", "none", "string") }
+func (g zsetGenerator) lexKey() string { return g.Pick("z1", "z2", "lex", "lexbig", "none", "string") }
 
 func (g zsetGenerator) limit(args []string) []string {
-	return g.maybe(args, g.pick("LIMIT", "limit"), g.pick("0", "1", "5", g.rank()), g.pick("0", "1", "3", "-1", g.rank()))
+	return g.maybe(args, g.Pick("LIMIT", "limit"), g.Pick("0", "1", "5", g.rank()), g.Pick("0", "1", "3", "-1", g.rank()))
 }
 
 // lexLimit is like limit but only for single-score sets. With differing scores, Redis also skips
@@ -107,7 +108,7 @@ func (g zsetGenerator) inputs() (args []string) {
 	}
 	count := strconv.Itoa(n)
 	if g.IntN(30) == 0 {
-		count = g.pick("0", "-1", "5", "abc")
+		count = g.Pick("0", "-1", "5", "abc")
 	}
 	return append([]string{count}, args...)
 }
@@ -116,10 +117,10 @@ func (g zsetGenerator) weights(args []string, n int) []string {
 	if g.IntN(3) == 0 {
 		args = append(args, "WEIGHTS")
 		for range n {
-			args = append(args, g.pick("1", "2", "0", "-1.5", "inf", g.score()))
+			args = append(args, g.Pick("1", "2", "0", "-1.5", "inf", g.score()))
 		}
 	}
-	return g.maybe(args, "AGGREGATE", g.pick("SUM", "MIN", "MAX", "max", "FOO"))
+	return g.maybe(args, "AGGREGATE", g.Pick("SUM", "MIN", "MAX", "max", "FOO"))
 }
 
 func (g zsetGenerator) next() []string {
@@ -127,7 +128,7 @@ func (g zsetGenerator) next() []string {
 	switch g.IntN(34) {
 	case 0, 1, 2, 3, 4, 5:
 		args := []string{"ZADD", k}
-		args = g.with(args, "NX", "XX", "GT", "LT", "CH", "ch", "gt")
+		args = g.With(args, "NX", "XX", "GT", "LT", "CH", "ch", "gt")
 		pairs := g.members(k)
 		if g.IntN(8) == 0 && !strings.HasPrefix(k, "lex") {
 			args = append(args, "INCR")
@@ -142,11 +143,11 @@ func (g zsetGenerator) next() []string {
 		}
 		return []string{"ZINCRBY", k, g.score(), g.member()}
 	case 8:
-		return []string{g.pick("ZSCORE", "ZRANK", "ZREVRANK"), k, g.member()}
+		return []string{g.Pick("ZSCORE", "ZRANK", "ZREVRANK"), k, g.member()}
 	case 9:
 		return []string{"ZMSCORE", k, g.member(), g.member()}
 	case 10:
-		return []string{g.pick("ZCARD", "TYPE"), k}
+		return []string{g.Pick("ZCARD", "TYPE"), k}
 	case 11:
 		return []string{"ZCOUNT", k, g.bound(), g.bound()}
 	case 12:
@@ -154,22 +155,22 @@ func (g zsetGenerator) next() []string {
 	case 13, 14:
 		args := []string{"ZRANGE", k, g.rank(), g.rank()}
 		args = g.maybe(g.maybe(args, "REV"), "WITHSCORES")
-		return g.with(args, "REV", "rev", "WITHSCORES", "FOO")
+		return g.With(args, "REV", "rev", "WITHSCORES", "FOO")
 	case 15, 16:
 		args := g.maybe([]string{"ZRANGE", k, g.bound(), g.bound(), "BYSCORE"}, "REV")
 		return g.maybe(g.limit(args), "WITHSCORES")
 	case 17:
 		return g.lexLimit(g.maybe([]string{"ZRANGE", g.lexKey(), g.lexBound(), g.lexBound(), "bylex"}, "REV"))
 	case 18:
-		return g.with([]string{"ZRANGE", k, g.rank(), g.rank()}, "BYSCORE", "BYLEX", "REV", "LIMIT", "0", "1", "WITHSCORES")
+		return g.With([]string{"ZRANGE", k, g.rank(), g.rank()}, "BYSCORE", "BYLEX", "REV", "LIMIT", "0", "1", "WITHSCORES")
 	case 19:
-		return g.limit(g.maybe([]string{g.pick("ZRANGEBYSCORE", "ZREVRANGEBYSCORE"), k, g.bound(), g.bound()}, "WITHSCORES"))
+		return g.limit(g.maybe([]string{g.Pick("ZRANGEBYSCORE", "ZREVRANGEBYSCORE"), k, g.bound(), g.bound()}, "WITHSCORES"))
 	case 20:
-		return g.lexLimit([]string{g.pick("ZRANGEBYLEX", "ZREVRANGEBYLEX"), g.lexKey(), g.lexBound(), g.lexBound()})
+		return g.lexLimit([]string{g.Pick("ZRANGEBYLEX", "ZREVRANGEBYLEX"), g.lexKey(), g.lexBound(), g.lexBound()})
 	case 21:
-		return g.maybe([]string{"ZREVRANGE", k, g.rank(), g.rank()}, g.pick("WITHSCORES", "FOO", "REV"))
+		return g.maybe([]string{"ZREVRANGE", k, g.rank(), g.rank()}, g.Pick("WITHSCORES", "FOO", "REV"))
 	case 22:
-		return g.limit(g.maybe([]string{"ZRANGESTORE", "d", k, g.rank(), g.rank()}, g.pick("REV", "WITHSCORES", "BYSCORE")))
+		return g.limit(g.maybe([]string{"ZRANGESTORE", "d", k, g.rank(), g.rank()}, g.Pick("REV", "WITHSCORES", "BYSCORE")))
 	case 23:
 		args := g.maybe([]string{"ZRANGESTORE", "d", g.lexKey(), g.lexBound(), g.lexBound(), "BYLEX"}, "REV")
 		if strings.HasPrefix(args[2], "lex") {
@@ -177,33 +178,33 @@ func (g zsetGenerator) next() []string {
 		}
 		return args
 	case 24:
-		return []string{"ZREMRANGEBYSCORE", g.pick(k, "d"), g.bound(), g.bound()}
+		return []string{"ZREMRANGEBYSCORE", g.Pick(k, "d"), g.bound(), g.bound()}
 	case 25:
 		return []string{"ZREMRANGEBYLEX", g.lexKey(), g.lexBound(), g.lexBound()}
 	case 26:
 		start := g.rank()
-		return []string{"ZREMRANGEBYRANK", g.pick(k, "d"), start, g.pick(start, g.rank())}
+		return []string{"ZREMRANGEBYRANK", g.Pick(k, "d"), start, g.Pick(start, g.rank())}
 	case 27, 28:
 		in := g.inputs()
-		name := g.pick("ZUNION", "ZINTER", "ZDIFF")
+		name := g.Pick("ZUNION", "ZINTER", "ZDIFF")
 		if g.IntN(2) == 0 {
 			return g.weights(append([]string{name + "STORE", "d"}, in...), len(in)-1)
 		}
 		return g.maybe(g.weights(append([]string{name}, in...), len(in)-1), "WITHSCORES")
 	case 29:
-		return g.maybe(append([]string{"ZINTERCARD"}, g.inputs()...), "LIMIT", g.pick("0", "1", "3", "-1", "abc"))
+		return g.maybe(append([]string{"ZINTERCARD"}, g.inputs()...), "LIMIT", g.Pick("0", "1", "3", "-1", "abc"))
 	case 30:
-		return g.maybe([]string{g.pick("ZPOPMIN", "ZPOPMAX"), k}, g.pick("0", "1", "3", "-1", "abc", "100"))
+		return g.maybe([]string{g.Pick("ZPOPMIN", "ZPOPMAX"), k}, g.Pick("0", "1", "3", "-1", "abc", "100"))
 	case 31:
 		in := g.inputs()
-		args := append(append([]string{"ZMPOP"}, in...), g.pick("MIN", "MAX", "max", "FOO"))
-		return g.maybe(args, "COUNT", g.pick("1", "2", "0", "-1", "abc"))
+		args := append(append([]string{"ZMPOP"}, in...), g.Pick("MIN", "MAX", "max", "FOO"))
+		return g.maybe(args, "COUNT", g.Pick("1", "2", "0", "-1", "abc"))
 	case 32:
-		args := g.maybe([]string{"ZRANDMEMBER", k}, g.pick("0", "1", "5", "-5", "100", "-9223372036854775808", "abc"))
-		return g.maybe(args, g.pick("WITHSCORES", "FOO"))
+		args := g.maybe([]string{"ZRANDMEMBER", k}, g.Pick("0", "1", "5", "-5", "100", "-9223372036854775808", "abc"))
+		return g.maybe(args, g.Pick("WITHSCORES", "FOO"))
 	}
-	args := []string{"ZSCAN", k, g.pick("0", "0", "0", "abc"), "COUNT", g.pick("10000", "10000", "10000", "0", "abc")}
-	return g.maybe(args, g.pick("MATCH", "TYPE", "COUNT"), g.pick("m1*", "*", "zset", "10000"))
+	args := []string{"ZSCAN", k, g.Pick("0", "0", "0", "abc"), "COUNT", g.Pick("10000", "10000", "10000", "0", "abc")}
+	return g.maybe(args, g.Pick("MATCH", "TYPE", "COUNT"), g.Pick("m1*", "*", "zset", "10000"))
 }
 
 // sameZSetReply compares replies, checking only the shape of random picks and ignoring scan order.
@@ -212,7 +213,7 @@ func sameZSetReply(args []string, got, want []byte) bool {
 	case bytes.Equal(got, want):
 		return true
 	case args[0] == "ZSCAN":
-		return slices.Equal(sortedLines(got), sortedLines(want))
+		return slices.Equal(cmdtest.SortedLines(got), cmdtest.SortedLines(want))
 	case args[0] == "ZRANDMEMBER" && got[0] == want[0]:
 		return got[0] == '$' || got[0] == '*' && bytes.Count(got, []byte("\r\n")) == bytes.Count(want, []byte("\r\n"))
 	}
@@ -228,8 +229,8 @@ func nondeterministic(args []string) bool {
 
 func TestSameAsRedisSortedSets(t *testing.T) {
 	steps := tier.Size(4000, 40000)
-	withRedis(t, func(t *testing.T, real *realRedis, our *ours) {
-		g := zsetGenerator{generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 77))}}
+	cmdtest.WithRedis(t, func(t *testing.T, real *cmdtest.Redis, our *cmdtest.Store) {
+		g := zsetGenerator{cmdtest.NewGenerator(uint64(our.Out.Proto()), 77)}
 		var last []string
 		check := func(args ...string) {
 			t.Helper()
@@ -237,14 +238,14 @@ func TestSameAsRedisSortedSets(t *testing.T) {
 				return
 			}
 			last = append(last[max(0, len(last)-8):], fmt.Sprintf("%.200q", args))
-			if got, want := our.do(args...), real.do(args...); !sameZSetReply(args, got, want) {
+			if got, want := our.Do(args...), real.Do(args...); !sameZSetReply(args, got, want) {
 				t.Fatalf("after %s\n got %.400q\nwant %.400q", strings.Join(last, "\n"), got, want)
 			}
 		}
 		check("SET", "string", "x")
 		for step := range steps {
 			if step%500 == 0 {
-				our.space.Snapshot() // force copy-on-write
+				our.Space.Snapshot() // force copy-on-write
 				for i := range 200 {
 					check("ZADD", "big", strconv.Itoa(i/3), "m"+strconv.Itoa(i))
 					check("ZADD", "lexbig", "7", "m"+strconv.Itoa(i))
@@ -263,7 +264,7 @@ func TestSameAsRedisSortedSets(t *testing.T) {
 
 // TestSameAsRedisDoubles compares the parsing of scores and range bounds.
 func TestSameAsRedisDoubles(t *testing.T) {
-	real, our := startRedis(t), newOurs(2)
+	real, our := cmdtest.StartRedis(t), cmdtest.NewStore(2)
 	rnd := rand.New(rand.NewPCG(5, 6))
 	texts := []string{
 		"1.5", "-0", "0", "-0.0", "+0", "1e308", "1.7976931348623157e308", "1.7976931348623159e308", "1.8e308", "-1.8e308", "1e309", "1e5000", "1e99999999999999999999",
@@ -291,7 +292,7 @@ func TestSameAsRedisDoubles(t *testing.T) {
 			{"ZCOUNT", "k", text, "(" + text}, {"ZCOUNT", "k", "(" + text, "inf"}, {"ZRANGEBYSCORE", "k", text, text, "WITHSCORES"},
 			{"ZUNION", "1", "k", "WEIGHTS", text, "WITHSCORES"}, {"BZPOPMIN", "k", text}, {"DEL", "k"}, {"ZADD", "k", "0", "n"},
 		} {
-			if got, want := our.do(args...), real.do(args...); !bytes.Equal(got, want) {
+			if got, want := our.Do(args...), real.Do(args...); !bytes.Equal(got, want) {
 				t.Errorf("%.200q\n got %.300q\nwant %.300q", args, got, want)
 			}
 		}

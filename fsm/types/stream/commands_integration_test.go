@@ -1,24 +1,21 @@
 //go:build integration
 
-package generic
+package stream_test
 
 import (
 	"bytes"
 	"fmt"
-	"math"
-	"math/rand/v2"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
-// streamScript is like directedScript for streams.
+// streamScript covers special states and unusual arguments. It has one command per line.
 const streamScript = `
 SET str 1
 XADD s abc a 1
@@ -408,7 +405,7 @@ func sameStreamReply(got, want any, timed bool) bool {
 	if !ok || !ok2 {
 		g, _ := got.(string)
 		w, _ := want.(string)
-		return g == w || timed && strings.HasPrefix(g, ":") && strings.HasPrefix(w, ":") && near([]byte(g), []byte(w), 3000)
+		return g == w || timed && strings.HasPrefix(g, ":") && strings.HasPrefix(w, ":") && cmdtest.Near([]byte(g), []byte(w), 3000)
 	}
 	if len(a) != len(b) {
 		return false
@@ -446,19 +443,19 @@ func number(v any) int64 {
 	return n
 }
 
-func checkStream(t *testing.T, our *ours, real *realRedis, args []string) {
+func checkStream(t *testing.T, our *cmdtest.Store, real *cmdtest.Redis, args []string) {
 	t.Helper()
-	our.now = time.Now().UnixMilli()
-	want := real.do(args...)
+	our.Now = time.Now().UnixMilli()
+	want := real.Do(args...)
 	b, _ := tree(want)
 	if id, is := b.(string); is && args[0] == "XADD" { // Redis's clock has advanced
 		text, _, _ := strings.Cut(strings.TrimPrefix(id, "$"), "-")
-		if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms > our.now && ms <= time.Now().UnixMilli() {
-			our.now = ms
+		if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms > our.Now && ms <= time.Now().UnixMilli() {
+			our.Now = ms
 		}
 	}
-	got := as70(our.do(args...))
-	makeConsumer(real, args, got)
+	got := cmdtest.As70(our.Do(args...))
+	cmdtest.MakeConsumer(real, args, got)
 	a, _ := tree(got)
 	if !bytes.Equal(got, want) && !sameStreamReply(a, b, false) {
 		t.Errorf("%.200q\n got %.900q\nwant %.900q", args, got, want)
@@ -466,7 +463,7 @@ func checkStream(t *testing.T, our *ours, real *realRedis, args []string) {
 }
 
 func TestStreamsSameAsRedisDirected(t *testing.T) {
-	withRedis70(t, func(t *testing.T, real *realRedis, our *ours) {
+	cmdtest.WithRedis70(t, func(t *testing.T, real *cmdtest.Redis, our *cmdtest.Store) {
 		for _, line := range strings.Split(strings.Trim(streamScript, "\n"), "\n") {
 			checkStream(t, our, real, strings.Split(line, " "))
 		}
@@ -486,8 +483,8 @@ func TestStreamsSameAsRedisDirected(t *testing.T) {
 // future.
 func TestStreamsSameAsRedisRandom(t *testing.T) {
 	steps := tier.Size(2000, 20000)
-	withRedis70(t, func(t *testing.T, real *realRedis, our *ours) {
-		g := &streamGenerator{generator: generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 7))}}
+	cmdtest.WithRedis70(t, func(t *testing.T, real *cmdtest.Redis, our *cmdtest.Store) {
+		g := &streamGenerator{Generator: cmdtest.NewGenerator(uint64(our.Out.Proto()), 7)}
 		var last []string
 		for step := range steps {
 			for _, args := range g.next() {
@@ -498,14 +495,14 @@ func TestStreamsSameAsRedisRandom(t *testing.T) {
 				t.Fatalf("step %d, after\n%s", step, strings.Join(last[max(0, len(last)-40):], "\n"))
 			}
 			if step%300 == 0 {
-				our.space.Snapshot() // force copy-on-write
+				our.Space.Snapshot() // force copy-on-write
 			}
 		}
 	})
 }
 
 type streamGenerator struct {
-	generator
+	cmdtest.Generator
 	top [3]int // milliseconds of each key's last ID
 }
 
@@ -516,11 +513,11 @@ func (g *streamGenerator) next() [][]string {
 	id := func() string {
 		ms := base + g.top[n] - g.IntN(min(g.top[n], 60)+1)
 		if g.IntN(40) == 0 {
-			return g.pick("0", "x", "0-0", "1-1", "99999999999999", "18446744073709551615-18446744073709551615")
+			return g.Pick("0", "x", "0-0", "1-1", "99999999999999", "18446744073709551615-18446744073709551615")
 		}
-		return strconv.Itoa(ms) + g.pick("", "", "-0", "-1", "-5")
+		return strconv.Itoa(ms) + g.Pick("", "", "-0", "-1", "-5")
 	}
-	group, consumer := g.pick("g", "h"), g.pick("alice", "bob", "al", "zoe")
+	group, consumer := g.Pick("g", "h"), g.Pick("alice", "bob", "al", "zoe")
 	info := [][]string{{"XINFO", "STREAM", key}, {"XINFO", "GROUPS", key}}
 	switch g.IntN(30) {
 	case 0:
@@ -528,14 +525,14 @@ func (g *streamGenerator) next() [][]string {
 			return [][]string{{"DEL", key}}
 		}
 	case 1:
-		return [][]string{{"XGROUP", "CREATE", key, group, g.pick("$", "0", id()), "MKSTREAM"}}
+		return [][]string{{"XGROUP", "CREATE", key, group, g.Pick("$", "0", id()), "MKSTREAM"}}
 	case 2:
-		return [][]string{g.with([]string{"XGROUP", "SETID", key, group, g.pick("$", "0", id())}, "ENTRIESREAD", strconv.Itoa(g.IntN(300)))}
+		return [][]string{g.With([]string{"XGROUP", "SETID", key, group, g.Pick("$", "0", id())}, "ENTRIESREAD", strconv.Itoa(g.IntN(300)))}
 	case 3:
 		if g.IntN(5) == 0 {
-			return [][]string{{g.pick("XGROUP"), "DESTROY", key, group}}
+			return [][]string{{g.Pick("XGROUP"), "DESTROY", key, group}}
 		}
-		return [][]string{{"XGROUP", g.pick("CREATECONSUMER", "DELCONSUMER"), key, group, consumer}}
+		return [][]string{{"XGROUP", g.Pick("CREATECONSUMER", "DELCONSUMER"), key, group, consumer}}
 	case 4, 5:
 		args := []string{"XDEL", key, id()}
 		for range g.IntN(20) {
@@ -543,23 +540,23 @@ func (g *streamGenerator) next() [][]string {
 		}
 		return append([][]string{args}, info...)
 	case 6, 7:
-		args := []string{"XTRIM", key, "MAXLEN", g.pick("=", "~", "~"), strconv.Itoa(g.IntN(400))}
+		args := []string{"XTRIM", key, "MAXLEN", g.Pick("=", "~", "~"), strconv.Itoa(g.IntN(400))}
 		if g.IntN(2) == 0 {
-			args = []string{"XTRIM", key, "MINID", g.pick("=", "~", "~"), id()}
+			args = []string{"XTRIM", key, "MINID", g.Pick("=", "~", "~"), id()}
 		}
 		if args[3] == "~" && g.IntN(3) == 0 {
 			args = append(args, "LIMIT", strconv.Itoa(g.IntN(300)))
 		}
 		return append([][]string{args}, info...)
 	case 8:
-		return [][]string{g.with([]string{g.pick("XRANGE"), key, g.pick("-", id(), "("+id()), g.pick("+", id(), "("+id())}, "COUNT", strconv.Itoa(g.IntN(9)))}
+		return [][]string{g.With([]string{g.Pick("XRANGE"), key, g.Pick("-", id(), "("+id()), g.Pick("+", id(), "("+id())}, "COUNT", strconv.Itoa(g.IntN(9)))}
 	case 9:
-		return [][]string{g.with([]string{g.pick("XREVRANGE"), key, g.pick("+", id(), "("+id()), g.pick("-", id(), "("+id())}, "COUNT", strconv.Itoa(g.IntN(9)))}
+		return [][]string{g.With([]string{g.Pick("XREVRANGE"), key, g.Pick("+", id(), "("+id()), g.Pick("-", id(), "("+id())}, "COUNT", strconv.Itoa(g.IntN(9)))}
 	case 10:
-		return [][]string{{"XREAD", "COUNT", strconv.Itoa(g.IntN(5)), "STREAMS", key, "s0", id(), g.pick("0", "$")}}
+		return [][]string{{"XREAD", "COUNT", strconv.Itoa(g.IntN(5)), "STREAMS", key, "s0", id(), g.Pick("0", "$")}}
 	case 11, 12, 13:
-		return [][]string{{"XREADGROUP", "GROUP", group, consumer, g.pick("NOACK", "noack", "BLOCK"), g.pick("5", "COUNT"), g.pick("3", "STREAMS"), key, ">"},
-			{"XREADGROUP", "GROUP", group, consumer, "COUNT", strconv.Itoa(g.IntN(9)), "STREAMS", key, g.pick(">", ">", id(), "0")}}
+		return [][]string{{"XREADGROUP", "GROUP", group, consumer, g.Pick("NOACK", "noack", "BLOCK"), g.Pick("5", "COUNT"), g.Pick("3", "STREAMS"), key, ">"},
+			{"XREADGROUP", "GROUP", group, consumer, "COUNT", strconv.Itoa(g.IntN(9)), "STREAMS", key, g.Pick(">", ">", id(), "0")}}
 	case 14:
 		return append([][]string{{"XREADGROUP", "GROUP", group, consumer, "COUNT", strconv.Itoa(g.IntN(5)), "NOACK", "STREAMS", key, ">"}}, info...)
 	case 15, 16:
@@ -569,16 +566,16 @@ func (g *streamGenerator) next() [][]string {
 		}
 		return [][]string{args, {"XPENDING", key, group}}
 	case 17, 18:
-		args := []string{"XCLAIM", key, group, consumer, g.pick("0", "0", "1000000"), id(), id()}
+		args := []string{"XCLAIM", key, group, consumer, g.Pick("0", "0", "1000000"), id(), id()}
 		for range g.IntN(4) {
-			args = append(args, g.pick("FORCE", "JUSTID", "RETRYCOUNT", "3", "IDLE", "2000000", "TIME", "1000", "LASTID", id()))
+			args = append(args, g.Pick("FORCE", "JUSTID", "RETRYCOUNT", "3", "IDLE", "2000000", "TIME", "1000", "LASTID", id()))
 		}
 		return [][]string{args, {"XPENDING", key, group, "-", "+", "50"}}
 	case 19:
-		args := []string{"XAUTOCLAIM", key, group, consumer, g.pick("0", "0", "1000000"), g.pick("-", id(), "("+id())}
-		return [][]string{g.with(args, "COUNT", strconv.Itoa(g.IntN(5)), "JUSTID"), {"XAUTOCLAIM", key, group, consumer, "0", "-", "COUNT", strconv.Itoa(g.IntN(9))}}
+		args := []string{"XAUTOCLAIM", key, group, consumer, g.Pick("0", "0", "1000000"), g.Pick("-", id(), "("+id())}
+		return [][]string{g.With(args, "COUNT", strconv.Itoa(g.IntN(5)), "JUSTID"), {"XAUTOCLAIM", key, group, consumer, "0", "-", "COUNT", strconv.Itoa(g.IntN(9))}}
 	case 20:
-		return [][]string{{"XPENDING", key, group, "IDLE", "100000", g.pick("-", id()), g.pick("+", id()), "5"}, {"XPENDING", key, group, "-", "+", "9", consumer}}
+		return [][]string{{"XPENDING", key, group, "IDLE", "100000", g.Pick("-", id()), g.Pick("+", id()), "5"}, {"XPENDING", key, group, "-", "+", "9", consumer}}
 	case 21:
 		return [][]string{{"XINFO", "STREAM", key, "FULL", "COUNT", strconv.Itoa(g.IntN(20))}, {"XINFO", "CONSUMERS", key, group}}
 	case 22:
@@ -587,7 +584,7 @@ func (g *streamGenerator) next() [][]string {
 			g.top[to] = g.top[n]
 			return [][]string{{"COPY", key, "s" + strconv.Itoa(to), "REPLACE"}}
 		}
-		return append([][]string{g.with([]string{"XSETID", key, id()}, "ENTRIESADDED", strconv.Itoa(g.IntN(400)), "MAXDELETEDID", id())}, info...)
+		return append([][]string{g.With([]string{"XSETID", key, id()}, "ENTRIESADDED", strconv.Itoa(g.IntN(400)), "MAXDELETEDID", id())}, info...)
 	}
 	var list [][]string
 	for range g.IntN(6) {
@@ -602,14 +599,14 @@ func (g *streamGenerator) add(n int, key string, base int) []string {
 	args := []string{"XADD", key}
 	switch g.IntN(12) {
 	case 0:
-		args = append(args, "MAXLEN", g.pick("~", "="), strconv.Itoa(g.IntN(300)))
+		args = append(args, "MAXLEN", g.Pick("~", "="), strconv.Itoa(g.IntN(300)))
 	case 1:
-		args = append(args, "MINID", g.pick("~", "="), strconv.Itoa(base+g.top[n]-g.IntN(200)))
+		args = append(args, "MINID", g.Pick("~", "="), strconv.Itoa(base+g.top[n]-g.IntN(200)))
 	case 2:
 		args = append(args, "NOMKSTREAM")
 	}
 	ms := strconv.Itoa(base + g.top[n])
-	args = append(args, g.pick(ms+"-*", ms+"-*", ms+"-"+strconv.Itoa(g.IntN(100000)), ms))
+	args = append(args, g.Pick(ms+"-*", ms+"-*", ms+"-"+strconv.Itoa(g.IntN(100000)), ms))
 	if g.IntN(30) == 0 {
 		args[len(args)-1] = ms + "-*"
 	}
@@ -624,46 +621,7 @@ func (g *streamGenerator) add(n int, key string, base int) []string {
 	}
 	args = append(args, "field", value())
 	for g.IntN(3) == 0 {
-		args = append(args, g.pick("field", "other", "12", ""), value())
+		args = append(args, g.Pick("field", "other", "12", ""), value())
 	}
 	return slices.Clip(args)
-}
-
-// activeFields match the XINFO consumer fields that Redis 7.0 lacks.
-var activeFields = []*regexp.Regexp{
-	regexp.MustCompile(`(?s)([*%])(10|5)\r\n(\$4\r\nname\r\n\$\d+\r\n.*?\r\n\$9\r\nseen-time\r\n:-?\d+\r\n)\$11\r\nactive-time\r\n:-?\d+\r\n`),
-	regexp.MustCompile(`(?s)([*%])(8|4)\r\n(\$4\r\nname\r\n\$\d+\r\n.*?\r\n\$7\r\npending\r\n:\d+\r\n\$4\r\nidle\r\n:\d+\r\n)\$8\r\ninactive\r\n:-?\d+\r\n`),
-}
-
-// as70 removes the consumer fields added in Redis 7.2 from a reply.
-func as70(reply []byte) []byte {
-	less := map[string]string{"10": "8", "5": "4", "8": "6", "4": "3"}
-	for _, re := range activeFields {
-		reply = re.ReplaceAllFunc(reply, func(b []byte) []byte {
-			m := re.FindSubmatch(b)
-			return slices.Concat(m[1], []byte(less[string(m[2])]+"\r\n"), m[3])
-		})
-	}
-	return reply
-}
-
-// makeConsumer creates the consumer on Redis 7.0 after an empty read, which 7.2 does itself.
-func makeConsumer(real *realRedis, args []string, reply []byte) {
-	if reply[0] == '-' {
-		return
-	}
-	switch args[0] {
-	case "XCLAIM", "XAUTOCLAIM":
-		real.do("XGROUP", "CREATECONSUMER", args[1], args[2], args[3])
-	case "XREADGROUP":
-		argv := make(command.Args, len(args))
-		for i := range args {
-			argv[i] = []byte(args[i])
-		}
-		c, _ := newOurs(2).table.Get(argv[0])
-		w, _ := c.Waits(argv, math.MaxInt64) // parses the call even if it does not block
-		for _, key := range w.Keys {
-			real.do("XGROUP", "CREATECONSUMER", string(key), string(w.Group), string(w.Consumer))
-		}
-	}
 }

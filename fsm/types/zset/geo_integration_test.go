@@ -1,16 +1,16 @@
 //go:build integration
 
-package generic
+package zset_test
 
 import (
 	"bytes"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
@@ -20,15 +20,15 @@ type geoGenerator struct{ zsetGenerator }
 
 func (g geoGenerator) key() string {
 	if g.IntN(30) == 0 {
-		return g.pick("none", "string")
+		return g.Pick("none", "string")
 	}
-	return g.pick("city", "city", "world", "poles")
+	return g.Pick("city", "city", "world", "poles")
 }
 
 // point returns a position near the key's center.
 func (g geoGenerator) point(key string) []string {
 	if g.IntN(60) == 0 {
-		return []string{g.pick("180", "-180", "181", "abc", "nan", "0", "1e300", "inf"), g.pick("85.05112878", "-85.05112878", "86", "90", "0", "", "-1e300")}
+		return []string{g.Pick("180", "-180", "181", "abc", "nan", "0", "1e300", "inf"), g.Pick("85.05112878", "-85.05112878", "86", "90", "0", "", "-1e300")}
 	}
 	lon, lat := g.Float64()*360-180, g.Float64()*170-85
 	switch key {
@@ -41,12 +41,12 @@ func (g geoGenerator) point(key string) []string {
 }
 
 func (g geoGenerator) unit() string {
-	return g.pick("m", "km", "KM", "ft", "mi", g.pick("m", "m", "m", "x"))
+	return g.Pick("m", "km", "KM", "ft", "mi", g.Pick("m", "m", "m", "x"))
 }
 
 func (g geoGenerator) length(key string) []string {
 	if g.IntN(40) == 0 {
-		return []string{g.pick("0", "-1", "abc", "1e300", "inf"), g.unit()}
+		return []string{g.Pick("0", "-1", "abc", "1e300", "inf"), g.unit()}
 	}
 	meters := math.Exp(g.Float64() * 17)
 	if key == "city" {
@@ -69,16 +69,16 @@ func (g geoGenerator) area(key string) (args []string) {
 }
 
 func (g geoGenerator) options(args []string) []string {
-	args = g.maybe(args, g.pick("ASC", "DESC", "asc"))
-	args = g.maybe(args, "COUNT", g.pick("1", "3", "10", "0", "abc"))
-	return g.with(args, "WITHDIST", "WITHCOORD", "WITHHASH", "withdist", "ANY", "FOO")
+	args = g.maybe(args, g.Pick("ASC", "DESC", "asc"))
+	args = g.maybe(args, "COUNT", g.Pick("1", "3", "10", "0", "abc"))
+	return g.With(args, "WITHDIST", "WITHCOORD", "WITHHASH", "withdist", "ANY", "FOO")
 }
 
 func (g geoGenerator) next() []string {
 	key := g.key()
 	switch g.IntN(12) {
 	case 0, 1, 2:
-		args := g.with([]string{"GEOADD", key}, "NX", "XX", "CH", "CH")
+		args := g.With([]string{"GEOADD", key}, "NX", "XX", "CH", "CH")
 		for range 1 + g.IntN(3) {
 			args = append(append(args, g.point(key)...), g.member())
 		}
@@ -87,13 +87,13 @@ func (g geoGenerator) next() []string {
 		}
 		return args
 	case 3:
-		return []string{g.pick("GEOPOS", "GEOHASH"), key, g.member(), g.member()}
+		return []string{g.Pick("GEOPOS", "GEOHASH"), key, g.member(), g.member()}
 	case 4:
 		return g.maybe([]string{"GEODIST", key, g.member(), g.member()}, g.unit())
 	case 5:
 		args := append([]string{"GEORADIUS", key}, g.point(key)...)
 		args = g.options(append(args, g.length(key)...))
-		return g.maybe(args, g.pick("STORE", "STOREDIST"), "d")
+		return g.maybe(args, g.Pick("STORE", "STOREDIST"), "d")
 	case 6:
 		args := append([]string{"GEORADIUSBYMEMBER", key, g.member()}, g.length(key)...)
 		return g.maybe(g.options(args), "STORE", "d")
@@ -134,14 +134,14 @@ func roundingDiffs(got, want []byte) (n int) {
 
 func TestSameAsRedisGeo(t *testing.T) {
 	steps := tier.Size(3000, 30000)
-	withRedis(t, func(t *testing.T, real *realRedis, our *ours) {
-		g := geoGenerator{zsetGenerator{generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 55))}}}
+	cmdtest.WithRedis(t, func(t *testing.T, real *cmdtest.Redis, our *cmdtest.Store) {
+		g := geoGenerator{zsetGenerator{cmdtest.NewGenerator(uint64(our.Out.Proto()), 55)}}
 		var last []string
 		found, rounded := 0, 0
 		check := func(args ...string) {
 			t.Helper()
 			last = append(last[max(0, len(last)-3):], fmt.Sprintf("%.300q", args))
-			got, want := our.do(args...), real.do(args...)
+			got, want := our.Do(args...), real.Do(args...)
 			if rounded += roundingDiffs(got, want); rounded < 0 {
 				at := 0 // replies are long
 				for at < min(len(got), len(want)) && got[at] == want[at] {
@@ -175,21 +175,21 @@ func TestSameAsRedisGeo(t *testing.T) {
 // TestStoredDistances compares stored distances at full precision, allowing for last-bit errors in
 // libm.
 func TestStoredDistances(t *testing.T) {
-	real, our := startRedis(t), newOurs(2)
-	g := geoGenerator{zsetGenerator{generator{rand.New(rand.NewPCG(1, 5))}}}
+	real, our := cmdtest.StartRedis(t), cmdtest.NewStore(2)
+	g := geoGenerator{zsetGenerator{cmdtest.NewGenerator(1, 5)}}
 	same, all := 0, 0
 	for range tier.Size(60, 300) {
 		for _, key := range []string{"city", "world"} {
 			for range 20 {
 				args := append(append([]string{"GEOADD", key}, g.point(key)...), g.member())
-				our.do(args...)
-				real.do(args...)
+				our.Do(args...)
+				real.Do(args...)
 			}
 			args := append(append([]string{"GEOSEARCHSTORE", "d", key, "FROMLONLAT"}, g.point(key)...), "BYRADIUS", "30000", "km", "STOREDIST")
-			our.do(args...)
-			real.do(args...)
-			a, _ := parseReply(t, our.do("ZRANGE", "d", "0", "-1", "WITHSCORES"))
-			b, _ := parseReply(t, real.do("ZRANGE", "d", "0", "-1", "WITHSCORES"))
+			our.Do(args...)
+			real.Do(args...)
+			a, _ := cmdtest.ParseReply(t, our.Do("ZRANGE", "d", "0", "-1", "WITHSCORES"))
+			b, _ := cmdtest.ParseReply(t, real.Do("ZRANGE", "d", "0", "-1", "WITHSCORES"))
 			got, want := a.([]any), b.([]any)
 			if len(got) != len(want) {
 				t.Fatalf("%q: %d and %d found", args, len(got)/2, len(want)/2)

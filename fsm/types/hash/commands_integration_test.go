@@ -1,16 +1,16 @@
 //go:build integration
 
-package generic
+package hash_test
 
 import (
 	"bytes"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
@@ -207,19 +207,21 @@ HGETALL h
 
 // TestSameAsRedisHashesDirected replays hashScript.
 func TestSameAsRedisHashesDirected(t *testing.T) {
-	withRedis70(t, func(t *testing.T, real *realRedis, our *ours) {
+	cmdtest.WithRedis70(t, func(t *testing.T, real *cmdtest.Redis, our *cmdtest.Store) {
 		for _, line := range strings.Split(strings.TrimPrefix(strings.TrimSuffix(hashScript, "\n"), "\n"), "\n") {
 			args := strings.Split(line, " ")
-			if got, want := our.do(args...), real.do(args...); !bytes.Equal(got, want) {
+			if got, want := our.Do(args...), real.Do(args...); !bytes.Equal(got, want) {
 				t.Errorf("%s\n got %q\nwant %q", line, got, want)
 			}
 		}
 	})
 }
 
+type hashGenerator struct{ cmdtest.Generator }
+
 // hashCommand returns a random hash command. Some of the hashes grow large.
-func (g generator) hashCommand() []string {
-	key := g.pick("h1", "h2", "h3", "large")
+func (g hashGenerator) hashCommand() []string {
+	key := g.Pick("h1", "h2", "h3", "large")
 	field := func() string { return "f" + strconv.Itoa(g.IntN(12)) }
 	if key == "large" {
 		field = func() string { return "field:" + strconv.Itoa(g.IntN(2000)) }
@@ -231,7 +233,7 @@ func (g generator) hashCommand() []string {
 		case 1:
 			return strings.Repeat("v", g.IntN(20_000))
 		}
-		return g.pick(g.integer(), "1.5", "", "text")
+		return g.Pick(g.Integer(), "1.5", "", "text")
 	}
 	several := func(args ...string) []string {
 		for range 1 + g.IntN(4) {
@@ -241,7 +243,7 @@ func (g generator) hashCommand() []string {
 	}
 	switch g.IntN(24) {
 	case 0, 1, 2, 3:
-		args := []string{g.pick("HSET", "HMSET"), key}
+		args := []string{g.Pick("HSET", "HMSET"), key}
 		for range 1 + g.IntN(40) {
 			args = append(args, field(), value())
 		}
@@ -251,27 +253,27 @@ func (g generator) hashCommand() []string {
 	case 6:
 		return several("HMGET", key)
 	case 7:
-		return []string{g.pick("HGET", "HEXISTS", "HSTRLEN"), key, field()}
+		return []string{g.Pick("HGET", "HEXISTS", "HSTRLEN"), key, field()}
 	case 8:
-		return []string{g.pick("HGETALL", "HKEYS", "HVALS", "HLEN", "TYPE"), key}
+		return []string{g.Pick("HGETALL", "HKEYS", "HVALS", "HLEN", "TYPE"), key}
 	case 9, 10:
 		return []string{"HSETNX", key, field(), value()}
 	case 11, 12:
-		return []string{"HINCRBY", key, field(), g.integer()}
+		return []string{"HINCRBY", key, field(), g.Integer()}
 	case 13:
-		return []string{"HINCRBYFLOAT", key, field(), g.pick("1.5", "-0.1", "1e3", "abc", g.integer(), "1e60")}
+		return []string{"HINCRBYFLOAT", key, field(), g.Pick("1.5", "-0.1", "1e3", "abc", g.Integer(), "1e60")}
 	case 14:
-		return []string{"HRANDFIELD", key, g.pick("100000", "5", "-5", "0", "1", g.integer())}
+		return []string{"HRANDFIELD", key, g.Pick("100000", "5", "-5", "0", "1", g.Integer())}
 	case 15:
-		return []string{"HRANDFIELD", key, g.pick("100000", "5", "-5", "0", "1", g.integer()), g.pick("WITHVALUES", "withvalues", "FOO")}
+		return []string{"HRANDFIELD", key, g.Pick("100000", "5", "-5", "0", "1", g.Integer()), g.Pick("WITHVALUES", "withvalues", "FOO")}
 	case 16:
-		return g.with([]string{"HSCAN", key, g.pick("0", "0", "x", "-1"), "COUNT", "100000"}, "MATCH", "*1", "FOO", "COUNT", "99999")
+		return g.With([]string{"HSCAN", key, g.Pick("0", "0", "x", "-1"), "COUNT", "100000"}, "MATCH", "*1", "FOO", "COUNT", "99999")
 	case 17:
 		return []string{"OBJECT", "ENCODING", key}
 	case 18:
-		return []string{g.pick("RENAME", "COPY"), key, g.pick("h1", "h2", "h3")}
+		return []string{g.Pick("RENAME", "COPY"), key, g.Pick("h1", "h2", "h3")}
 	case 19:
-		return []string{"COPY", key, g.pick("h1", "h2", "h3"), "REPLACE"}
+		return []string{"COPY", key, g.Pick("h1", "h2", "h3"), "REPLACE"}
 	case 20:
 		if g.IntN(10) == 0 {
 			return []string{"DEL", key}
@@ -292,13 +294,13 @@ func compareHashes(args []string, got, want []byte) bool {
 	}
 	switch args[0] {
 	case "HGETALL", "HKEYS", "HVALS":
-		return slices.Equal(sortedLines(got), sortedLines(want))
+		return slices.Equal(cmdtest.SortedLines(got), cmdtest.SortedLines(want))
 	case "HSCAN":
 		// Redis may return a field twice while rehashing.
 		return got[0] == '*' && want[0] == '*'
 	case "HRANDFIELD":
 		if len(args) > 2 && args[2] == "100000" {
-			return slices.Equal(sortedLines(got), sortedLines(want))
+			return slices.Equal(cmdtest.SortedLines(got), cmdtest.SortedLines(want))
 		}
 		return got[0] == want[0] && bytes.Count(got, []byte("\r\n$")) == bytes.Count(want, []byte("\r\n$"))
 	}
@@ -307,12 +309,12 @@ func compareHashes(args []string, got, want []byte) bool {
 
 func TestSameAsRedisHashesRandom(t *testing.T) {
 	steps := tier.Size(3000, 20000)
-	withRedis70(t, func(t *testing.T, real *realRedis, our *ours) {
-		g := generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 17))}
+	cmdtest.WithRedis70(t, func(t *testing.T, real *cmdtest.Redis, our *cmdtest.Store) {
+		g := hashGenerator{cmdtest.NewGenerator(uint64(our.Out.Proto()), 17)}
 		both := func(args ...string) {
 			t.Helper()
-			our.now = time.Now().UnixMilli()
-			if got, want := our.do(args...), real.do(args...); !compareHashes(args, got, want) {
+			our.Now = time.Now().UnixMilli()
+			if got, want := our.Do(args...), real.Do(args...); !compareHashes(args, got, want) {
 				t.Fatalf("%.200q\n got %.300q\nwant %.300q", args, got, want)
 			}
 		}
@@ -323,13 +325,13 @@ func TestSameAsRedisHashesRandom(t *testing.T) {
 				for _, key := range []string{"h1", "h2", "h3", "large"} {
 					both("OBJECT", "ENCODING", key)
 					both("HGETALL", key)
-					if bytes.Contains(our.do("OBJECT", "ENCODING", key), []byte("hashtable")) {
+					if bytes.Contains(our.Do("OBJECT", "ENCODING", key), []byte("hashtable")) {
 						large++
 					}
 				}
 			}
 			if step%300 == 0 {
-				our.space.Snapshot() // force copy-on-write
+				our.Space.Snapshot() // force copy-on-write
 			}
 		}
 		if large < 10 {

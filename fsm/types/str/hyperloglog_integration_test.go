@@ -1,20 +1,22 @@
 //go:build integration
 
-package generic
+package str_test
 
 import (
 	"bytes"
 	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
+type hllGenerator struct{ cmdtest.Generator }
+
 // hllCommand returns a random HyperLogLog command. Key n draws from a pool of 10^n elements.
-func (g generator) hllCommand() []string {
+func (g hllGenerator) hllCommand() []string {
 	n := 1 + g.IntN(5)
 	k := "h" + strconv.Itoa(n)
 	pool := 1
@@ -24,7 +26,7 @@ func (g generator) hllCommand() []string {
 	element := func() string { return "element:" + strconv.Itoa(g.IntN(pool)) }
 	some := func() string {
 		if g.IntN(30) == 0 {
-			return g.pick("text", "set", "none", "empty")
+			return g.Pick("text", "set", "none", "empty")
 		}
 		return "h" + strconv.Itoa(1+g.IntN(6))
 	}
@@ -34,18 +36,18 @@ func (g generator) hllCommand() []string {
 	case 1:
 		return []string{"PFADD", some(), element()}
 	case 2:
-		return []string{"PFADD", k, g.pick("", "a", "abcdefgh", strings.Repeat("long", 1+g.IntN(50)))}
+		return []string{"PFADD", k, g.Pick("", "a", "abcdefgh", strings.Repeat("long", 1+g.IntN(50)))}
 	case 3:
-		return g.some([]string{"PFMERGE", g.pick("h6", some())}, some)
+		return g.Some([]string{"PFMERGE", g.Pick("h6", some())}, some)
 	case 4:
-		return g.some([]string{"PFCOUNT", some(), "none"}, some)
+		return g.Some([]string{"PFCOUNT", some(), "none"}, some)
 	case 5:
-		return []string{"PFDEBUG", g.pick("GETREG", "DECODE", "decode", "ENCODING", "TODENSE", "FOO"), some()}
+		return []string{"PFDEBUG", g.Pick("GETREG", "DECODE", "decode", "ENCODING", "TODENSE", "FOO"), some()}
 	case 6:
 		if g.IntN(6) == 0 {
-			return []string{"DEL", g.pick(k, "h6")}
+			return []string{"DEL", g.Pick(k, "h6")}
 		}
-		return []string{"COPY", some(), g.pick("h6", "h5"), "REPLACE"}
+		return []string{"COPY", some(), g.Pick("h6", "h5"), "REPLACE"}
 	case 7:
 		return []string{"PFCOUNT", some()}
 	case 8:
@@ -63,14 +65,14 @@ func (g generator) hllCommand() []string {
 // then caches.
 func TestSameAsRedisHyperLogLogs(t *testing.T) {
 	steps := tier.Size(1500, 6000)
-	withRedis70(t, func(t *testing.T, real *realRedis, our *ours) {
-		g := generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 7))}
-		cache, seen := our.w.Proto() == 3, map[string]int{}
+	cmdtest.WithRedis70(t, func(t *testing.T, real *cmdtest.Redis, our *cmdtest.Store) {
+		g := hllGenerator{cmdtest.NewGenerator(uint64(our.Out.Proto()), 7)}
+		cache, seen := our.Out.Proto() == 3, map[string]int{}
 		var last []string
 		check := func(args ...string) []byte {
 			t.Helper()
 			last = append(last[max(0, len(last)-8):], fmt.Sprintf("%.90q", args))
-			got, want := our.do(args...), real.do(args...)
+			got, want := our.Do(args...), real.Do(args...)
 			if cache && args[0] == "GET" {
 				got, want = maskCache(got), maskCache(want)
 			}
@@ -94,7 +96,7 @@ func TestSameAsRedisHyperLogLogs(t *testing.T) {
 				seen[string(check("PFDEBUG", "ENCODING", k))]++
 			}
 			if step%500 == 0 {
-				our.space.Snapshot() // force copy-on-write
+				our.Space.Snapshot() // force copy-on-write
 			}
 		}
 		for n := range 6 {
@@ -114,16 +116,16 @@ func maskCache(reply []byte) []byte {
 }
 
 func TestSameAsRedisCorruptHyperLogLogs(t *testing.T) {
-	our := newOurs(2)
-	real := startRedis70(t, our)
-	g := generator{rand.New(rand.NewPCG(1, 8))}
+	our := cmdtest.NewStore(2)
+	real := cmdtest.StartRedis70(t, our)
+	g := hllGenerator{cmdtest.NewGenerator(1, 8)}
 	rounds, refused := tier.Size(400, 2000), 0
 	for range rounds {
 		var last []string
 		check := func(args ...string) (ok bool) {
 			t.Helper()
 			last = append(last, fmt.Sprintf("%q", args))
-			got, want := our.do(args...), real.do(args...)
+			got, want := our.Do(args...), real.Do(args...)
 			if !bytes.Equal(got, want) {
 				t.Fatalf("after %s\n got %.300q\nwant %.300q", strings.Join(last, "\n"), got, want)
 			}
@@ -145,7 +147,7 @@ func TestSameAsRedisCorruptHyperLogLogs(t *testing.T) {
 		case 0:
 			check("SETRANGE", "h", strconv.Itoa(g.IntN(30)), string(rune(g.IntN(128))))
 		case 1:
-			check("APPEND", "h", g.pick("\x00", "\x80", "x"))
+			check("APPEND", "h", g.Pick("\x00", "\x80", "x"))
 		case 2:
 			check("SETRANGE", "h", strconv.Itoa(16+g.IntN(30)), string(rune(g.IntN(64)))) // another run of zeros
 		}

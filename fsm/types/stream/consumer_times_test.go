@@ -1,4 +1,4 @@
-package generic
+package stream_test
 
 import (
 	"bytes"
@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 )
 
 // TestConsumerTimes checks how each command updates a consumer's seen and active times, as in Redis
@@ -44,17 +46,17 @@ func TestConsumerTimes(t *testing.T) {
 		{"XGROUP CREATECONSUMER s g c", 500, never},
 		{"XPENDING s g - + 10 c", never, never},
 	} {
-		our := newOurs(2)
-		our.now = start
-		do := func(line string) string { return string(our.do(strings.Split(line, " ")...)) }
+		our := cmdtest.NewStore(2)
+		our.Now = start
+		do := func(line string) string { return string(our.Do(strings.Split(line, " ")...)) }
 		for _, line := range []string{"XADD s 1 a 1", "XADD s 2 a 1", "XADD s 3 a 1", "XGROUP CREATE s g 0", "XGROUP CREATE s end $", "XREADGROUP GROUP g b COUNT 2 STREAMS s >", "XDEL s 2"} {
 			if reply := do(line); reply[0] == '-' {
 				t.Fatalf("%s: %s", line, reply)
 			}
 		}
-		our.now = start + 500
+		our.Now = start + 500
 		do(c.command)
-		our.now = start + 1200
+		our.Now = start + 1200
 		group := "g"
 		if strings.Contains(c.command, " end ") {
 			group = "end"
@@ -84,15 +86,15 @@ func TestConsumerTimesUnchanged(t *testing.T) {
 		"XREADGROUP GROUP g c STREAMS s >": 7000, "XREADGROUP GROUP g c STREAMS s 0": 7000, "XCLAIM s g c 100000 1": 7000, "XAUTOCLAIM s g c 100000 0": 7000,
 		"XACK s g 1": 5000, "XGROUP CREATECONSUMER s g c": 5000, "XCLAIM s g d 0 1": 5000, "XPENDING s g - + 5 c": 5000, "XADD s 9 a 1": 5000,
 	} {
-		our := newOurs(3)
-		our.now = 5000
+		our := cmdtest.NewStore(3)
+		our.Now = 5000
 		for _, line := range []string{"XADD s 1 a 1", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >"} {
-			our.do(strings.Split(line, " ")...)
+			our.Do(strings.Split(line, " ")...)
 		}
-		our.now = 7000
-		our.do(strings.Split(command, " ")...)
+		our.Now = 7000
+		our.Do(strings.Split(command, " ")...)
 		want := "$9\r\nseen-time\r\n:" + strconv.FormatInt(seen, 10) + "\r\n$11\r\nactive-time\r\n:5000\r\n"
-		if got := our.do("XINFO", "STREAM", "s", "FULL"); !bytes.Contains(got, []byte(want)) {
+		if got := our.Do("XINFO", "STREAM", "s", "FULL"); !bytes.Contains(got, []byte(want)) {
 			t.Errorf("%s: got %q, want %q", command, got, want)
 		}
 	}

@@ -1,10 +1,9 @@
 //go:build integration
 
-package generic
+package generic_test
 
 import (
 	"bytes"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
@@ -21,23 +21,23 @@ import (
 // fieldCommand returns a field expiry command whose times are far in the past or future. Only Redis
 // 8 commands get invalid arguments, because the older commands use the error texts of Redis 7.4.
 func (g generator) fieldCommand() []string {
-	key := g.pick("h", "h", "h", "a", "a", "s")
+	key := g.Pick("h", "h", "h", "a", "a", "s")
 	fields := func(values bool) []string {
 		n := 1 + g.IntN(3)
-		args := []string{g.pick("FIELDS", "fields"), strconv.Itoa(n)}
+		args := []string{g.Pick("FIELDS", "fields"), strconv.Itoa(n)}
 		for range n {
-			if args = append(args, g.pick("f", "g", "i", "EX", "FIELDS")); values {
-				args = append(args, g.pick("1", "v", "", "FNX", strings.Repeat("v", 50+g.IntN(16))))
+			if args = append(args, g.Pick("f", "g", "i", "EX", "FIELDS")); values {
+				args = append(args, g.Pick("1", "v", "", "FNX", strings.Repeat("v", 50+g.IntN(16))))
 			}
 		}
 		return args
 	}
-	ms := g.pick("0", "1", "33177117420000", "33177117420001", "43177117420000")
-	time := strings.Fields(g.pick("", "PXAT "+ms, "pxat "+ms, "EXAT 33177117421", "EXAT 5", "EX 0", "PX 0"))
+	ms := g.Pick("0", "1", "33177117420000", "33177117420001", "43177117420000")
+	time := strings.Fields(g.Pick("", "PXAT "+ms, "pxat "+ms, "EXAT 33177117421", "EXAT 5", "EX 0", "PX 0"))
 	var parts [][]string
 	switch g.IntN(12) {
 	case 0, 1, 2:
-		parts = [][]string{{"HSETEX", key}, strings.Fields(g.pick("", "", "FNX", "fxx")), time, fields(true)}
+		parts = [][]string{{"HSETEX", key}, strings.Fields(g.Pick("", "", "FNX", "fxx")), time, fields(true)}
 	case 3:
 		parts = [][]string{{"HSETEX", key}, {"KEEPTTL"}, fields(true)}
 	case 4, 5:
@@ -47,11 +47,11 @@ func (g generator) fieldCommand() []string {
 	case 7:
 		parts = [][]string{{"HGETDEL", key}, fields(false)}
 	case 8, 9:
-		return slices.Concat([]string{"HPEXPIREAT", key, ms}, strings.Fields(g.pick("", "NX", "XX", "GT", "LT")), fields(false))
+		return slices.Concat([]string{"HPEXPIREAT", key, ms}, strings.Fields(g.Pick("", "NX", "XX", "GT", "LT")), fields(false))
 	case 10:
-		return slices.Concat([]string{g.pick("HPERSIST", "HEXPIRETIME"), key}, fields(false))
+		return slices.Concat([]string{g.Pick("HPERSIST", "HEXPIRETIME"), key}, fields(false))
 	default:
-		return strings.Fields(g.pick("DEL h", "DEL a", "HINCRBY h f 1", "HSET h g 2", "HINCRBYFLOAT a f 0.5"))
+		return strings.Fields(g.Pick("DEL h", "DEL a", "HINCRBY h f 1", "HSET h g 2", "HINCRBYFLOAT a f 0.5"))
 	}
 	if options := parts[1:]; g.IntN(4) == 0 {
 		g.Shuffle(len(options), func(i, j int) { options[i], options[j] = options[j], options[i] })
@@ -61,7 +61,7 @@ func (g generator) fieldCommand() []string {
 	case 0:
 		return slices.Delete(args, at, at+1)
 	case 1:
-		return slices.Insert(args, at, g.pick("FIELDS", "PXAT", "KEEPTTL", "PERSIST", "FNX", "NX", "-1", "0", "99999999999999999"))
+		return slices.Insert(args, at, g.Pick("FIELDS", "PXAT", "KEEPTTL", "PERSIST", "FNX", "NX", "-1", "0", "99999999999999999"))
 	case 2:
 		return args[:at]
 	}
@@ -72,10 +72,10 @@ func (g generator) fieldCommand() []string {
 func TestSameAsRedis8FieldsRandom(t *testing.T) {
 	places := []dbKey{{0, "h"}, {0, "a"}, {0, "s"}}
 	real, our := observeServer(t, realredis.Redis8, "An", places), observeOurs(keyspace.AllClasses|keyspace.Creations, places)
-	twin, ourTwin := &realRedis{t, realredis.Redis8.Run(t).Client(t)}, newOurs(3) // run does not return replies
-	twin.do("HELLO", "3")
-	our.version, ourTwin.version = feature.Import, feature.Import
-	g := generator{rand.New(rand.NewPCG(8, 8))}
+	twin, ourTwin := cmdtest.NewRedis(t, realredis.Redis8.Run(t).Client(t)), cmdtest.NewStore(3) // run does not return replies
+	twin.Do("HELLO", "3")
+	our.Version, ourTwin.Version = feature.Import, feature.Import
+	g := generator{cmdtest.NewGenerator(8, 8)}
 	for step := range tier.Size(1000, 4000) {
 		args := []string{"SET", "s", "v"}
 		if step > 0 {
@@ -91,7 +91,7 @@ func TestSameAsRedis8FieldsRandom(t *testing.T) {
 		for _, args := range [][]string{
 			args, {"HMGET", args[1], "f", "g", "i", "EX", "FIELDS"}, {"HPEXPIRETIME", args[1], "FIELDS", "5", "f", "g", "i", "EX", "FIELDS"},
 		} {
-			if got, want := ourTwin.do(args...), twin.do(args...); !bytes.Equal(got, want) {
+			if got, want := ourTwin.Do(args...), twin.Do(args...); !bytes.Equal(got, want) {
 				t.Fatalf("step %d, %q\n got %q\nwant %q", step, args, got, want)
 			}
 		}
@@ -99,13 +99,13 @@ func TestSameAsRedis8FieldsRandom(t *testing.T) {
 }
 
 func TestCommandInfoSameAsRedis8(t *testing.T) {
-	real := &realRedis{t, realredis.Redis8.Run(t).Client(t)}
+	real := cmdtest.NewRedis(t, realredis.Redis8.Run(t).Client(t))
 	for _, name := range []string{"HGETDEL", "HGETEX", "HSETEX"} {
-		c, _ := newOurs(2).table.Get([]byte(name))
+		c, _ := cmdtest.NewStore(2).Table.Get([]byte(name))
 		var w resp.Writer
 		w.Array(1)
 		spec.WriteInfo(&w, &c.Command)
-		if got, want := w.Bytes(), real.do("COMMAND", "INFO", name); !bytes.Equal(got, want) {
+		if got, want := w.Bytes(), real.Do("COMMAND", "INFO", name); !bytes.Equal(got, want) {
 			t.Errorf("%s\n got %q\nwant %q", name, got, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package generic
+package list_test
 
 import (
 	"fmt"
@@ -6,9 +6,10 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 )
 
-// listDirected is like directedScript for list commands and SORT.
+// listDirected covers special states and unusual arguments of the list commands and SORT. It has one command per line.
 const listDirected = `
 LPUSH l a b c
 RPUSH l d e f
@@ -321,11 +322,11 @@ DEL n4 n
 
 // TestListsWithoutWriter checks that the state is the same without a Writer, as on followers.
 func TestListsWithoutWriter(t *testing.T) {
-	with, without := newOurs(2), newOurs(2)
-	without.now, without.w = with.now, nil
-	state := func(o *ours) string {
+	with, without := cmdtest.NewStore(2), cmdtest.NewStore(2)
+	without.Now, without.Out = with.Now, nil
+	state := func(o *cmdtest.Store) string {
 		var b strings.Builder
-		snap := o.space.Snapshot()
+		snap := o.Space.Snapshot()
 		_ = snap.Each(0, func(it keyspace.Item) error {
 			fmt.Fprintf(&b, "%q %q %d\n", it.Key, it.Value, it.ExpireAt)
 			if it.Members != nil {
@@ -340,8 +341,8 @@ func TestListsWithoutWriter(t *testing.T) {
 	}
 	for _, line := range strings.Split(strings.Trim(listDirected, "\n"), "\n") {
 		args := strings.Split(line, " ")
-		with.do(args...)
-		without.do(args...)
+		with.Do(args...)
+		without.Do(args...)
 		if a, b := state(with), state(without); a != b {
 			t.Fatalf("after %s\nwith a Writer:\n%s\nwithout:\n%s", line, a, b)
 		}

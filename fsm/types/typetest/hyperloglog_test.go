@@ -1,17 +1,19 @@
-package generic
+package typetest_test
 
 import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 )
 
 // A cardinality cached by Redis is used until the string changes.
 func TestCachedCardinality(t *testing.T) {
-	our := newOurs(2)
-	our.do("PFADD", "h", "a", "b", "c")
-	our.do("SETRANGE", "h", "8", "\x2a\x00\x00\x00\x00\x00\x00\x00")
-	before := our.do("GET", "h")
+	our := cmdtest.NewStore(2)
+	our.Do("PFADD", "h", "a", "b", "c")
+	our.Do("SETRANGE", "h", "8", "\x2a\x00\x00\x00\x00\x00\x00\x00")
+	before := our.Do("GET", "h")
 	for _, tt := range []struct{ line, want string }{
 		{"PFCOUNT h", ":42"},
 		{"PFADD h a", ":0"},
@@ -22,19 +24,19 @@ func TestCachedCardinality(t *testing.T) {
 		{"PFADD h d", ":1"},
 		{"PFCOUNT h", ":4"},
 	} {
-		if got := string(our.do(strings.Split(tt.line, " ")...)); got != tt.want+"\r\n" {
+		if got := string(our.Do(strings.Split(tt.line, " ")...)); got != tt.want+"\r\n" {
 			t.Errorf("%s: %q, want %q", tt.line, got, tt.want)
 		}
 	}
-	our.do("PFADD", "g", "a", "b", "c")
-	our.do("PFCOUNT", "g")
-	if after := our.do("GET", "g"); bytes.Equal(after, before) || !bytes.Contains(after, []byte("\x00\x80")) {
+	our.Do("PFADD", "g", "a", "b", "c")
+	our.Do("PFCOUNT", "g")
+	if after := our.Do("GET", "g"); bytes.Equal(after, before) || !bytes.Contains(after, []byte("\x00\x80")) {
 		t.Errorf("a read wrote: %q", after)
 	}
 }
 
 func TestPFSelfTest(t *testing.T) {
-	if got := newOurs(2).do("PFSELFTEST"); string(got) != "+OK\r\n" {
+	if got := cmdtest.NewStore(2).Do("PFSELFTEST"); string(got) != "+OK\r\n" {
 		t.Errorf("%q", got)
 	}
 }

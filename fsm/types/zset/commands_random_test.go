@@ -1,4 +1,4 @@
-package generic
+package zset_test
 
 import (
 	"fmt"
@@ -7,18 +7,19 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/support/cmdtest"
 )
 
 // Sampling without repeats returns distinct members and eventually picks every member.
 func TestZRandMember(t *testing.T) {
-	o := newOurs(2)
+	o := cmdtest.NewStore(2)
 	for i := range 300 {
-		o.do("ZADD", "k", strconv.Itoa(i), fmt.Sprint("m", i))
+		o.Do("ZADD", "k", strconv.Itoa(i), fmt.Sprint("m", i))
 	}
 	for _, count := range []string{"5", "299", "300", "1000", "-50"} {
 		seen := map[string]int{}
 		for range 100 {
-			reply, _ := parseReply(t, o.do("ZRANDMEMBER", "k", count, "WITHSCORES"))
+			reply, _ := cmdtest.ParseReply(t, o.Do("ZRANDMEMBER", "k", count, "WITHSCORES"))
 			list := reply.([]any)
 			once := map[any]bool{}
 			for i := 0; i < len(list); i += 2 {
@@ -37,7 +38,7 @@ func TestZRandMember(t *testing.T) {
 			t.Errorf("%s: only %d members ever came up", count, len(seen))
 		}
 	}
-	if got := string(o.do("ZRANDMEMBER", "k", "-1000000000")); !strings.HasPrefix(got, "-"+string(resp.ErrReplyTooLong)) {
+	if got := string(o.Do("ZRANDMEMBER", "k", "-1000000000")); !strings.HasPrefix(got, "-"+string(resp.ErrReplyTooLong)) {
 		t.Errorf("a reply that is too long: %.80q", got)
 	}
 }
