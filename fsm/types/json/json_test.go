@@ -10,49 +10,22 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/fsm/types/json"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/support/peer"
 )
 
-// node is a Machine with a log of its own.
-type node struct {
-	*fsm.Machine
-	t testing.TB
-	w *resp.Writer
+type node struct{ *peer.Node }
 
-	budget entry.Limits
-}
-
-func newNode(t testing.TB) *node {
-	n := &node{Machine: fsm.New(), t: t, w: resp.NewWriter(2, nil)}
-	n.apply(entry.Proposal{System: true, Commands: []entry.Command{system.ClusterInit("json"), system.ClusterVersion(feature.Newest)}})
-	return n
-}
-
-func call(words ...string) (c entry.Command) {
-	for _, word := range words {
-		c.Args = append(c.Args, []byte(word))
-	}
-	return c
-}
-
-func (n *node) apply(p entry.Proposal) {
-	index := n.Applied().Index + 1
-	n.w.Reset(2)
-	batch := &entry.Batch{Version: feature.Newest, ID: index, Now: 1, Budget: n.budget, Proposals: []entry.Proposal{p}}
-	n.Apply(fsm.Position{Index: index, Term: 1}, batch, []*resp.Writer{n.w})
-}
+func newNode(t testing.TB) node { return node{peer.NewNode(t)} }
 
 // do returns the text of the reply, or else its redis-cli form.
-func (n *node) do(words ...string) string {
-	n.apply(entry.Proposal{Commands: []entry.Command{call(words...)}})
-	v, err := resp.Parse(n.w.Bytes())
+func (n node) do(words ...string) string {
+	v, err := resp.Parse(n.Apply(entry.Proposal{Commands: []entry.Command{peer.Command(words...)}}))
 	if err != nil {
-		n.t.Fatal(err)
+		n.Fatal(err)
 	}
 	if v.Str != nil {
 		return v.Text()
@@ -60,10 +33,10 @@ func (n *node) do(words ...string) string {
 	return resp.FormatCLI(v)
 }
 
-func (n *node) want(want any, words ...string) {
-	n.t.Helper()
+func (n node) want(want any, words ...string) {
+	n.Helper()
 	if got := n.do(words...); got != fmt.Sprint(want) {
-		n.t.Errorf("%.60q: got %.200s, want %.200v", words, got, want)
+		n.Errorf("%.60q: got %.200s, want %.200v", words, got, want)
 	}
 }
 
@@ -100,7 +73,7 @@ func TestLimitsChangeNothing(t *testing.T) {
 	}
 	n.want(json.ErrTooMuchWork, "JSON.SET", "k", expensive, "1", "XX")
 	n.want(json.ErrTooLarge, "JSON.ARRAPPEND", "k", "$.n[*]", `"`+strings.Repeat("x", 1<<20)+`"`)
-	n.apply(entry.Proposal{Atomic: true, Commands: []entry.Command{call("JSON.DEL", "k", "$.n"), call("JSON.DEL", "k", expensive)}})
+	n.Apply(entry.Proposal{Atomic: true, Commands: []entry.Command{peer.Command("JSON.DEL", "k", "$.n"), peer.Command("JSON.DEL", "k", expensive)}})
 	n.want(doc, "JSON.GET", "k")
 }
 
@@ -109,7 +82,7 @@ func TestMaxMemoryLimitsMultipliedValues(t *testing.T) {
 	n := newNode(t)
 	doc := "[" + strings.Repeat("[],", 99) + "[]]"
 	n.do("JSON.SET", "k", "$", doc)
-	n.budget = entry.Limits{Steps: 1 << 40, MaxMemory: maxMemory, Threshold: maxMemory}
+	n.Budget = entry.Limits{Steps: 1 << 40, MaxMemory: maxMemory, Threshold: maxMemory}
 	value := `"` + strings.Repeat("x", 1<<20) + `"`
 	n.want(resp.ErrGrowth, "JSON.ARRAPPEND", "k", "$[*]", value)
 	n.want(doc, "JSON.GET", "k")
@@ -142,13 +115,13 @@ func TestIntegerArithmetic(t *testing.T) {
 func TestNotificationsAndEffects(t *testing.T) {
 	n := newNode(t)
 	var got []string
-	n.OnNotifications(keyspace.ByEvent|keyspace.AllClasses, func(_ fsm.Class, list []fsm.Notification) {
+	n.FSM().OnNotifications(keyspace.ByEvent|keyspace.AllClasses, func(_ fsm.Class, list []fsm.Notification) {
 		for _, each := range list {
 			got = append(got, each.Event)
 		}
 	})
-	n.EnableBacklog(1 << 20)
-	start, feed, err := n.Follow(backlog.Options{})
+	n.FSM().EnableBacklog(1 << 20)
+	start, feed, err := n.FSM().Follow(backlog.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -236,7 +209,7 @@ func FuzzRestore(f *testing.F) {
 	}
 	n := newNode(f)
 	f.Fuzz(func(t *testing.T, value []byte) {
-		n.t = t
+		n.TB = t
 		if n.do("RESTORE", "k", "0", string(rdb.Seal(slices.Clone(value), rdb.Version)), "REPLACE") == "OK" && n.do("TYPE", "k") == "ReJSON-RL" {
 			n.want("OK", "RESTORE", "copy", "0", n.do("DUMP", "k"), "REPLACE")
 			n.want(n.do("JSON.GET", "k"), "JSON.GET", "copy")
@@ -259,11 +232,11 @@ func BenchmarkCommands(b *testing.B) {
 		records int
 		command entry.Command
 	}{
-		{"set 1 KB", 11, call("JSON.SET", "k", "$", records(11))},
-		{"get 1 KB", 11, call("JSON.GET", "k")},
-		{"set a field of 1 MB", 10_000, call("JSON.SET", "k", "$.user7777.id", "1")},
-		{"get a field of 1 MB", 10_000, call("JSON.GET", "k", "$.user7777.id")},
-		{"set a field of 10 MB", 100_000, call("JSON.SET", "k", "$.user7777.id", "1")},
+		{"set 1 KB", 11, peer.Command("JSON.SET", "k", "$", records(11))},
+		{"get 1 KB", 11, peer.Command("JSON.GET", "k")},
+		{"set a field of 1 MB", 10_000, peer.Command("JSON.SET", "k", "$.user7777.id", "1")},
+		{"get a field of 1 MB", 10_000, peer.Command("JSON.GET", "k", "$.user7777.id")},
+		{"set a field of 10 MB", 100_000, peer.Command("JSON.SET", "k", "$.user7777.id", "1")},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			n := newNode(b)
@@ -271,7 +244,7 @@ func BenchmarkCommands(b *testing.B) {
 			p := entry.Proposal{Commands: []entry.Command{c.command}}
 			b.ReportAllocs()
 			for b.Loop() {
-				n.apply(p)
+				n.Apply(p)
 			}
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/support/peer"
 )
 
 // replyAt runs commands at a cluster version, and returns the last reply. Semicolons separate commands, and bars arguments.
@@ -21,7 +22,7 @@ func replyAt(version uint64, commands string) string {
 	}
 	apply(entry.Proposal{System: true, Commands: []entry.Command{system.ClusterInit("json"), system.ClusterVersion(version)}})
 	for line := range strings.SplitSeq(commands, ";") {
-		apply(entry.Proposal{Commands: []entry.Command{call(strings.Split(line, "|")...)}})
+		apply(entry.Proposal{Commands: []entry.Command{peer.Command(strings.Split(line, "|")...)}})
 	}
 	if v, _ := resp.Parse(w.Bytes()); w.Bytes()[0] == '$' && v.Str != nil {
 		return v.Text()

@@ -15,29 +15,13 @@ import (
 	"github.com/raftkv/raftkv/tests/support/peer"
 )
 
-type node struct {
-	*testing.T
-	m *peer.Machine
-}
+type node struct{ *peer.Node }
 
-func newNode(t *testing.T) node {
-	m, err := peer.NewMachine()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return node{t, m}
-}
+func newNode(t testing.TB) node { return node{peer.NewNode(t)} }
 
 // do returns the reply, or the elements of an array.
 func (n node) do(words ...string) (texts []string) {
-	call := peer.Call{Proto: 2, Now: 1_700_000_000_000}
-	for _, word := range words {
-		call.Args = append(call.Args, []byte(word))
-	}
-	raw, err := n.m.Do(call)
-	if err != nil {
-		n.Fatal(err)
-	}
+	raw := n.Do(words...)
 	if raw[0] != '*' {
 		return []string{strings.TrimSpace(string(raw))}
 	}

@@ -4,11 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
-	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
 const numNodes = 3
@@ -22,7 +20,7 @@ type cluster struct {
 
 type node struct {
 	proc.Process
-	resp, raft, http string
+	proc.Addrs
 }
 
 // startCluster builds raftkv, starts the nodes, and waits until all are voters.
@@ -54,24 +52,21 @@ func startCluster(routed bool) (*cluster, error) {
 func (c *cluster) startGroup() error {
 	err := c.add("FLUSHALL")
 	for err == nil && len(c.nodes) < numNodes {
-		err = c.add("FLUSHALL", "--join", c.nodes[0].raft)
+		err = c.add("FLUSHALL", "--join", c.nodes[0].Raft)
 	}
 	return err
 }
 
 // add starts a node, and waits until the command probe succeeds there.
-func (c *cluster) add(probe string, flags ...string) (err error) {
+func (c *cluster) add(probe string, flags ...string) error {
 	name := fmt.Sprint("node", len(c.nodes)+1)
 	n := &node{Process: proc.Process{Name: name, LogPath: filepath.Join(c.dir, name+".log")}}
 	c.nodes = append(c.nodes, n)
-	for _, addr := range []*string{&n.resp, &n.raft, &n.http} {
-		if *addr, err = ports.Find(); err != nil {
-			return err
-		}
+	cmd, addrs, err := proc.NodeCommand(c.binary, name, filepath.Join(c.dir, name), append([]string{"--follower-mode", "forward"}, flags...)...)
+	if err != nil {
+		return err
 	}
-	cmd := exec.Command(c.binary, "--node-id", name, "--data-dir", filepath.Join(c.dir, name), "--follower-mode", "forward",
-		"--resp-addr", n.resp, "--raft-addr", n.raft, "--http-addr", n.http)
-	cmd.Args, cmd.Env = append(append(cmd.Args, proc.StoreFlags()...), flags...), proc.Environ()
+	n.Addrs = addrs
 	if err := n.Launch(cmd); err != nil {
 		return err
 	}
@@ -81,7 +76,7 @@ func (c *cluster) add(probe string, flags ...string) (err error) {
 // await repeats a command until it succeeds.
 func (n *node) await(line string) error {
 	return n.Await(proc.Timeout, func() error {
-		conn, err := dial("tcp", n.resp)
+		conn, err := dial("tcp", n.RESP)
 		if err != nil {
 			return err
 		}

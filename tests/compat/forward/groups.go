@@ -21,7 +21,7 @@ func (c *cluster) startGroups() error {
 	for _, name := range groups[1:] {
 		err := c.add("PING", "--group", name)
 		if err == nil {
-			err = c.nodes[0].await(fmt.Sprint("RAFT.GROUP ADD ", name, " ", c.nodes[len(c.nodes)-1].raft))
+			err = c.nodes[0].await(fmt.Sprint("RAFT.GROUP ADD ", name, " ", c.nodes[len(c.nodes)-1].Raft))
 		}
 		if err != nil {
 			return err
@@ -31,7 +31,7 @@ func (c *cluster) startGroups() error {
 		return err
 	}
 	for i, name := range groups {
-		flags := []string{"--join", c.nodes[i].raft}
+		flags := []string{"--join", c.nodes[i].Raft}
 		if i > 0 {
 			flags = append(flags, "--group", name)
 		}
@@ -44,7 +44,7 @@ func (c *cluster) startGroups() error {
 
 // awaitBalanced waits until no slot is left to move.
 func (c *cluster) awaitBalanced() error {
-	home := redis.NewClient(&redis.Options{Addr: c.nodes[0].resp, Protocol: 2, ReadTimeout: ioTimeout})
+	home := redis.NewClient(&redis.Options{Addr: c.nodes[0].RESP, Protocol: 2, ReadTimeout: ioTimeout})
 	defer home.Close()
 	return proc.Poll(2*proc.Timeout, func() error {
 		if err := home.DBSize(context.Background()).Err(); err != nil { // the node then has the latest plan

@@ -111,7 +111,7 @@ func (r *round) open(c *client) {
 	}
 	r.logf("# %s connects to node%d with RESP%d", c.name, c.node+1, c.proto)
 	r.result.Connections++
-	for side, to := range [][2]string{theirs: {"unix", r.redis.Socket}, ours: {"tcp", r.cluster.nodes[c.node].resp}} {
+	for side, to := range [][2]string{theirs: {"unix", r.redis.Socket}, ours: {"tcp", r.cluster.nodes[c.node].RESP}} {
 		conn, err := dial(to[0], to[1])
 		if !r.check(err) {
 			return

@@ -3,12 +3,10 @@ package live
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/internal/script"
-	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
 // Node is a single-node cluster for use outside tests.
@@ -37,16 +35,11 @@ func (n *Node) start() error {
 	if err != nil {
 		return err
 	}
-	args := []string{"--node-id", n.Name, "--data-dir", filepath.Join(n.dir, "data"), "--enable-debug-command", "yes"}
-	for _, flag := range []string{"--raft-addr", "--http-addr", "--resp-addr"} {
-		addr, err := ports.Find()
-		if err != nil {
-			return err
-		}
-		n.addr, args = addr, append(args, flag, addr)
+	cmd, addrs, err := proc.NodeCommand(binary, n.Name, filepath.Join(n.dir, "data"), "--enable-debug-command", "yes")
+	if err != nil {
+		return err
 	}
-	cmd := exec.Command(binary, append(args, proc.StoreFlags()...)...)
-	cmd.Env = proc.Environ()
+	n.addr = addrs.RESP
 	if err := n.Launch(cmd); err != nil {
 		return err
 	}

@@ -17,34 +17,15 @@ import (
 	"github.com/raftkv/raftkv/tests/support/peer"
 )
 
-const now = 1_700_000_000_000
-
 // node runs the commands of the five types.
-type node struct {
-	testing.TB
-	m *peer.Machine
-}
+type node struct{ *peer.Node }
 
-func newNode(t testing.TB) node {
-	m, err := peer.NewMachine()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return node{t, m}
-}
+func newNode(t testing.TB) node { return node{peer.NewNode(t)} }
 
 // do runs the words of line followed by more, and returns the reply without its last line break.
 func (n node) do(line string, more ...string) string {
 	n.Helper()
-	call := peer.Call{Proto: 2, Now: now}
-	for _, word := range append(strings.Fields(line), more...) {
-		call.Args = append(call.Args, []byte(word))
-	}
-	reply, err := n.m.Do(call)
-	if err != nil {
-		n.Fatal(err)
-	}
-	return strings.TrimSuffix(string(reply), "\r\n")
+	return strings.TrimSuffix(string(n.Do(append(strings.Fields(line), more...)...)), "\r\n")
 }
 
 func (n node) want(want, line string, more ...string) {
@@ -64,7 +45,7 @@ func (n node) bulk(line string) string {
 func (n node) reload() {
 	n.Helper()
 	before := n.do("DEBUG DIGEST")
-	if err := n.m.Reload(); err != nil {
+	if err := n.Machine.Reload(); err != nil {
 		n.Fatal(err)
 	}
 	n.want(before, "DEBUG DIGEST")
@@ -322,7 +303,7 @@ func BenchmarkBloom(b *testing.B) {
 					for j, c := range p.Commands {
 						binary.LittleEndian.PutUint64(c.Args[2], uint64((i+j)%capacity))
 					}
-					if _, err := n.m.Run(2, now, &p); err != nil {
+					if _, err := n.Machine.Run(2, peer.Now, &p); err != nil {
 						b.Fatal(err)
 					}
 				}
