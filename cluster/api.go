@@ -98,7 +98,7 @@ func (n *Node) Listen(ctx context.Context, k api.SubscriptionKind) {
 func (n *Node) SetSubscribers(s api.Subscribers) {
 	hub := n.publisher.hub
 	hub.Deliver, hub.Listening, hub.Watch, hub.Gap = s.Deliver, s.HasSubscribers, s.WatchSubscriptions, s.ReportGap
-	hub.QueueLimit, hub.Receivers = s.MessageQueueLimit, s.Receivers
+	hub.QueueLimit, hub.Subscriptions, hub.EachPattern = s.MessageQueueLimit, s.Subscriptions, s.EachPattern
 	n.launcher.applier.onSkip = s.ReportRestore
 }
 

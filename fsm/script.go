@@ -2,8 +2,10 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"math"
 	"slices"
+	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/internal/base/prng"
@@ -40,8 +42,10 @@ func (m *Machine) MayPublish(decl *spec.Command, args [][]byte) bool {
 const maxCountedArgs = 32
 
 // ScriptChannels returns the distinct names that the scripts of ps are likely to publish to: the first keys and arguments
-// of each script that may publish. It never blocks.
-func (m *Machine) ScriptChannels(ps []entry.Proposal) (names [][]byte) {
+// of each script that may publish. The likeliest come first: keys before arguments, and short names before long ones.
+// It never blocks.
+func (m *Machine) ScriptChannels(ps []entry.Proposal) [][]byte {
+	var keys, others [][]byte
 	for i := range ps {
 		p := &ps[i]
 		if p.Whole != nil {
@@ -49,34 +53,47 @@ func (m *Machine) ScriptChannels(ps []entry.Proposal) (names [][]byte) {
 		}
 		for j := range p.Commands {
 			if cmd := &p.Commands[j]; !p.System && !cmd.Read {
-				names = m.appendChannels(names, cmd.Args)
+				k, o := m.channelArgs(cmd.Args)
+				keys, others = append(keys, k...), append(others, o...)
 			}
 		}
 	}
-	slices.SortFunc(names, bytes.Compare)
-	return slices.CompactFunc(names, bytes.Equal)
+	keys = sortNames(keys)
+	others = slices.DeleteFunc(sortNames(others), func(name []byte) bool {
+		_, isKey := slices.BinarySearchFunc(keys, name, compareNames)
+		return isKey
+	})
+	return append(keys, others...)
 }
 
-func (m *Machine) appendChannels(names, args [][]byte) [][]byte {
+// channelArgs returns the first keys and other arguments of a command, if it runs a script that may publish.
+func (m *Machine) channelArgs(args [][]byte) (keys, others [][]byte) {
 	const first = 3 // after the command's name, the script and the number of keys
 	if len(args) <= first {
-		return names
+		return nil, nil
 	}
 	decl, err := m.Lookup(args)
 	if err != nil || decl.Runs == spec.NoScriptRef {
-		return names
+		return nil, nil
 	}
 	_, skip := decl.Bare()
 	if len(args) <= skip+first || !m.MayPublish(decl, args) {
-		return names
+		return nil, nil
 	}
-	for _, arg := range args[skip+first : min(len(args), skip+first+maxCountedArgs)] {
-		if len(arg) <= entry.MaxCountedName {
-			names = append(names, arg)
-		}
-	}
-	return names
+	numKeys, _ := strconv.Atoi(string(args[skip+first-1])) // the script does not run if this is invalid
+	args = args[skip+first : min(len(args), skip+first+maxCountedArgs)]
+	numKeys = min(max(numKeys, 0), len(args))
+	return args[:numKeys], args[numKeys:]
 }
+
+// sortNames sorts names by length, and removes duplicates and those that are too long to count.
+func sortNames(names [][]byte) [][]byte {
+	names = slices.DeleteFunc(names, func(name []byte) bool { return len(name) > entry.MaxCountedName })
+	slices.SortFunc(names, compareNames)
+	return slices.CompactFunc(names, bytes.Equal)
+}
+
+func compareNames(a, b []byte) int { return cmp.Or(cmp.Compare(len(a), len(b)), bytes.Compare(a, b)) }
 
 // runScript runs a scripting command in a log entry.
 func (a *applier) runScript(c *dispatch.Command, db int, cmd *entry.Command, w *resp.Writer) error {

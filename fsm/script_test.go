@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
@@ -161,5 +162,22 @@ func TestScriptNumbers(t *testing.T) {
 	} {
 		got := r.eval("redis.call('set', 'a', " + number + ") return redis.call('get', 'a')")
 		r.want(number, cutAfter(got, " "), want)
+	}
+}
+
+func TestScriptChannelsPutsKeysFirst(t *testing.T) {
+	var p entry.Proposal
+	for _, line := range []string{
+		"EVAL publish 2 long-channel key payload x " + strings.Repeat("v", entry.MaxCountedName+1),
+		"EVAL publish 0 key y",
+		"EVAL publish -1 z",
+		"EVAL publish 9 k",
+		"EVAL silent 1 other",
+	} {
+		p.Commands = append(p.Commands, entry.Command{Args: bytes.Fields([]byte(line))})
+	}
+	got := bytes.Join(newRig(t).m.ScriptChannels([]entry.Proposal{p}), []byte(" "))
+	if want := "k key long-channel x y z payload"; string(got) != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

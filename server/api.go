@@ -32,9 +32,14 @@ func (s *Server) Deliver(ms []api.Message) { s.shared.Deliver(ms) }
 // HasSubscribers reports whether a published message could reach a client of this node.
 func (s *Server) HasSubscribers() bool { return s.shared.PubSub.Listening() || s.shared.HasFollowers() }
 
-// Receivers returns the number of this node's subscriptions that match a channel.
-func (s *Server) Receivers(shard bool, channel []byte) int {
-	return s.shared.PubSub.Receivers(shard, channel)
+// Subscriptions returns the number of this node's clients that subscribe to a channel by its name.
+func (s *Server) Subscriptions(shard bool, channel []byte) int {
+	return s.shared.PubSub.ReceiversByName(shard, channel)
+}
+
+// EachPattern calls visit with each of this node's patterns and its number of clients. visit must not block.
+func (s *Server) EachPattern(visit func(pattern string, clients int)) {
+	s.shared.PubSub.EachPattern(visit)
 }
 
 // HandOverFeeds asks the other groups to get this group's notifications and shard messages from another node, and waits

@@ -48,8 +48,10 @@ type Subscribers interface {
 	Deliver(ms []Message)
 	// HasSubscribers reports whether a published message could reach a client through this node.
 	HasSubscribers() bool
-	// Receivers returns the number of this node's subscriptions that match a channel.
-	Receivers(shard bool, channel []byte) int
+	// Subscriptions returns the number of this node's clients that subscribe to a channel by its name.
+	Subscriptions(shard bool, channel []byte) int
+	// EachPattern calls visit with each of this node's patterns and its number of clients. visit must not block.
+	EachPattern(visit func(pattern string, clients int))
 	// WatchSubscriptions reports the node's subscriptions to w, and then every change to them, until stop is called.
 	WatchSubscriptions(w SubscriptionWatcher) (stop func())
 	// MessageQueueLimit returns the bytes that the subscriptions of one queue share; see interest.Limit.

@@ -90,6 +90,21 @@ func (s *Set) Put(t Topic, clients int) {
 // Has reports whether a topic has subscribers.
 func (s *Set) Has(t Topic) bool { return s.entries[t.Kind][t.Name] != nil }
 
+// Clients returns the number of subscribers of a topic.
+func (s *Set) Clients(k api.SubscriptionKind, name []byte) int {
+	if e := s.entries[k][string(name)]; e != nil {
+		return e.Clients
+	}
+	return 0
+}
+
+// EachPattern calls visit with each pattern and its number of subscribers.
+func (s *Set) EachPattern(visit func(pattern string, clients int)) {
+	for pattern, e := range s.entries[api.PatternSubscription] {
+		visit(pattern, e.Clients)
+	}
+}
+
 // IsEmpty reports whether no topic has subscribers.
 func (s *Set) IsEmpty() bool {
 	for _, names := range s.entries {

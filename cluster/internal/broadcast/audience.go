@@ -5,8 +5,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"github.com/raftkv/raftkv/cluster/api"
 )
 
 // audience tracks whether log entries may claim that there are no subscribers.
@@ -35,38 +33,11 @@ func (h *Hub) BeginEntry(done <-chan struct{}) (subscribers bool) {
 	return false
 }
 
-// CountReceivers returns the subscriptions on all nodes that match each name as a channel, and as a shard channel. New
-// subscriptions are not confirmed until done is closed. A follower that has not yet joined a new leader is not counted,
-// because an application may wait for an answer from each receiver, and would wait forever for one that does not exist.
-func (h *Hub) CountReceivers(names [][]byte, done <-chan struct{}) (channel, shard []int) {
-	a := &h.audience
+// claim makes new subscriptions wait until done is closed. BeginEntry removes the claim afterwards.
+func (a *audience) claim(done <-chan struct{}) {
 	a.mu.Lock()
-	a.claims = append(a.claims, done) // first, so that a subscription is either counted or waits
-	a.mu.Unlock()
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	channel, shard = make([]int, len(names)), make([]int, len(names))
-	for i, name := range names {
-		channel[i] = h.countLocked(&api.Message{Channel: name})
-		shard[i] = h.countLocked(&api.Message{Channel: name, Shard: true})
-	}
-	return channel, shard
-}
-
-// countLocked returns the number of subscriptions in this group that match m.
-func (h *Hub) countLocked(m *api.Message) (n int) {
-	if h.Receivers != nil {
-		n = h.Receivers(m.Shard, m.Channel)
-	}
-	if h.lead == nil {
-		return n
-	}
-	for feed, f := range h.lead.feeds {
-		if f.wants(m) && !isForeign(feed) {
-			n += countClients(f.topics.Match(m))
-		}
-	}
-	return n
+	defer a.mu.Unlock()
+	a.claims = append(a.claims, done)
 }
 
 func isClosed(c <-chan struct{}) bool {

@@ -46,8 +46,9 @@ type Options struct {
 	Deliver func(ms []api.Message)
 	// Listening reports whether this node has any subscribers. It must not block.
 	Listening func() bool
-	// Receivers, if set, returns the number of this node's subscriptions that match a channel. It must not block.
-	Receivers func(shard bool, channel []byte) int
+	// Subscriptions and EachPattern are like the methods of api.Subscribers. Set both or neither.
+	Subscriptions func(shard bool, channel []byte) int
+	EachPattern   func(visit func(pattern string, clients int))
 	// Watch, if set, reports this node's subscriptions to w, and then every change to them, until
 	// stop is called.
 	Watch func(w api.SubscriptionWatcher) (stop func())

@@ -70,7 +70,21 @@ func (t *Table) DropShardChannels(gone func(slot int) bool) {
 }
 
 // Receivers returns the count that Deliver or DeliverShard would return.
-func (t *Table) Receivers(shard bool, channel []byte) (n int) {
+func (t *Table) Receivers(shard bool, channel []byte) int {
+	n := t.ReceiversByName(shard, channel)
+	if shard || IsSentinelChannel(channel) {
+		return n
+	}
+	t.EachPattern(func(pattern string, clients int) {
+		if glob.Match(pattern, channel) {
+			n += clients
+		}
+	})
+	return n
+}
+
+// ReceiversByName is like Receivers, but ignores patterns.
+func (t *Table) ReceiversByName(shard bool, channel []byte) int {
 	if t.Clients() == 0 {
 		return 0
 	}
@@ -83,14 +97,21 @@ func (t *Table) Receivers(shard bool, channel []byte) (n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if tp := t.topics[Channel][string(channel)]; tp != nil {
-		n = len(tp.clients) - tp.onlyEvents
+		return len(tp.clients) - tp.onlyEvents
 	}
+	return 0
+}
+
+// EachPattern calls visit, with the table locked, with each pattern and the number of clients that get its messages.
+func (t *Table) EachPattern(visit func(pattern string, clients int)) {
+	if t.Clients() == 0 {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, tp := range t.patterns {
-		if glob.Match(tp.name, channel) {
-			n += len(tp.clients) - tp.onlyEvents
-		}
+		visit(tp.name, len(tp.clients)-tp.onlyEvents)
 	}
-	return n
 }
 
 // maxBufSize is the size of the largest encoding buffer that is kept for reuse.
