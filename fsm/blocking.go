@@ -124,13 +124,14 @@ func (a *applier) runBlocking(p *entry.Proposal, w *resp.Writer, hint int) {
 	a.blocked.Add(&blocking.Waiter{Proposal: p, Reply: w, Wait: want})
 }
 
-// servedBytes is the memory of the replies to an entry's blocking commands. Only the logged part is replicated.
+// servedBytes is the memory of the replies to an entry's blocking commands. logged counts logged commands, and is the
+// same on every replica. local counts reads, which only this node sees.
 type servedBytes struct{ logged, local int64 }
 
 // hasMemoryToServe reports whether the entry may build a reply for another blocking command. One write can answer any
 // number of clients, so the rest wait for the next entry.
 func (a *applier) hasMemoryToServe(cmd *entry.Command) bool {
-	const share = 4 // of the working memory
+	const share = 4 // the replies may take a quarter of the working memory
 	n := a.served.logged
 	if cmd.Read {
 		n += a.served.local
@@ -173,11 +174,12 @@ func (a *applier) serveWaiters() {
 	}
 }
 
-// maxMisses is how often an entry checks in vain whether a command with a minimum has enough data. Such commands stay blocked
-// through many writes, so checking each after every write would take quadratic time. The rest wait for the next entry.
+// maxMisses limits how often an entry may check a blocked command that has a minimum (see Wait.HasMinimum) and find
+// too little data. Such commands stay blocked through many writes, so checking each after every write would take
+// quadratic time. Past the limit, they wait for the next entry.
 const maxMisses = 2048
 
-// misses counts those checks. Only the logged part is replicated.
+// misses counts the checks that maxMisses limits. As in servedBytes, only logged is the same on every replica.
 type misses struct{ logged, local int }
 
 // MayRetry implements blocking.Runner.

@@ -21,7 +21,7 @@ const (
 	// backlog, so that neither a slow disk nor a trickle of small entries holds removal back. It takes
 	// about a third of a core.
 	expirePerMillisecond = 128
-	// maxExpireByTime caps that share of an entry at about 5 ms of work.
+	// maxExpireByTime caps the removals that expirePerMillisecond adds to one entry, at about 5 ms of work.
 	maxExpireByTime = 2048
 )
 

@@ -56,7 +56,8 @@ func (a *applier) runBuiltin(c *dispatch.Command, db int, cmd *entry.Command, w 
 	call := a.onceCall(db, cmd)
 	if c.Name == generic.NameOnce {
 		err := a.m.once.Once(&call, a.atomic, run, w)
-		if err == nil && !ran { // the reply is a stored one, which does not record its author
+		// RAFT.ONCE repeated a stored reply, which does not record whether a script produced it.
+		if err == nil && !ran {
 			cmd.ScriptError = inner.Spec().Group == spec.Scripting
 		}
 		return err

@@ -98,7 +98,8 @@ type reader struct {
 	tickNeeded bool
 	// mustBeShort makes the read fail with errLongRead if it is likely to take long.
 	mustBeShort bool
-	// hasCold makes the views use cold. Unless that is InPlace, the read fails with errColdValues if it needs values from disk.
+	// hasCold is set if some values are on disk. The views then record the cold values that they need in cold. Unless
+	// cold.InPlace is set, a read that needs values from disk fails with errColdValues.
 	hasCold bool
 	cold    cold.Reads
 

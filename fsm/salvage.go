@@ -87,8 +87,9 @@ func (s *Salvage) Finish() (lost []LostKey, unverified []uint64) {
 	return lost, s.unverified
 }
 
-// beginProposal returns the proposal to run in place of p. Once versions have diverged, WATCH no longer shows whether a
-// transaction ran. It then runs regardless, to reveal what it may have written.
+// beginProposal returns the proposal to run in place of p. Once key versions may differ from the original ones, WATCH
+// no longer shows whether a transaction originally ran. The transaction then runs without its watches, to reveal what
+// it may have written.
 func (s *Salvage) beginProposal(p *entry.Proposal) *entry.Proposal {
 	if s.inDoubt = len(p.Watches) > 0 && s.losses.Diverged(); s.inDoubt {
 		unwatched := *p
@@ -112,7 +113,7 @@ func (s *Salvage) traceCommand(db int, cmd *entry.Command) (end func()) {
 	}
 }
 
-// loseIfDependent loses the keys that a command may have written, if its outcome is not certain.
+// loseIfDependent marks the keys that a command may have written as lost, unless its outcome is certain.
 func (s *Salvage) loseIfDependent(db int, cmd *entry.Command, t *keyspace.Trace) {
 	c, args, err := s.m.resolve(cmd.Args)
 	if err != nil || !t.UsedLost && !s.inDoubt && (!t.Walked || c.Script == nil) {
@@ -137,7 +138,7 @@ func (s *Salvage) loseIfDependent(db int, cmd *entry.Command, t *keyspace.Trace)
 	for _, k := range t.Written {
 		lose(k)
 	}
-	inOtherDB := false // the destination is, as with MOVE or COPY
+	inOtherDB := false // the destination is in another database, as with MOVE or COPY
 	for _, k := range t.LookedUp {
 		if k.DB != db {
 			inOtherDB = true
@@ -184,7 +185,7 @@ func (s *Salvage) waitsForLostKey(p *entry.Proposal) (waits bool) {
 	return waits
 }
 
-// loseDeclared loses the keys that p declares for writing.
+// loseDeclared marks the keys that p declares for writing as lost.
 func (s *Salvage) loseDeclared(p *entry.Proposal) {
 	for j := range p.Commands {
 		c, args, err := s.m.resolve(p.Commands[j].Args)
@@ -202,7 +203,8 @@ func (s *Salvage) loseDeclared(p *entry.Proposal) {
 	}
 }
 
-// loseVictims loses the entry's eviction candidates, because the size of the lost values decided which were evicted.
+// loseVictims marks the entry's eviction candidates as lost, because the size of the lost values decided which
+// candidates were evicted.
 func (s *Salvage) loseVictims() {
 	for i := range s.batch.Proposals {
 		if p := &s.batch.Proposals[i]; evict.IsProposal(p) {

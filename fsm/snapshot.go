@@ -182,7 +182,8 @@ func (m *Machine) Reload(load func() (*Machine, error)) error {
 		defer m.spiller.Pause()()
 	}
 	m.mu.LockDrained()
-	if tier := m.keys.Tier(); tier != nil && m.OpenSnapshots() == 0 { // reads without a view only fill the cache, and ignore errors
+	// Closing is safe during a read that has no view: such a read only fills the cache, and ignores errors.
+	if tier := m.keys.Tier(); tier != nil && m.OpenSnapshots() == 0 {
 		tier.Close()
 	}
 	m.keys.Unload()

@@ -39,7 +39,9 @@ func (m *Machine) SetTiering(t *Tiering) {
 			defer m.mu.Unlock()
 			f(m.keys)
 		},
-		Allowed: func(short bool) bool { // a log that was written without tiering has the setting only at its end
+		// A log that was written without tiering enables ColdValues only at its end. So a node that is short of memory
+		// may spill without the setting.
+		Allowed: func(short bool) bool {
 			return m.scratch || m.Setting(system.ColdValues) != 0 || short && m.Version() >= feature.ColdValues
 		},
 	}, t)
@@ -79,7 +81,8 @@ func (m *Machine) HotBytes() int64 { return max(m.Bytes()-m.ColdBytes(), 0) }
 
 func (m *Machine) hasColdValues() bool { return m.spiller != nil && m.spiller.ColdKeys() > 0 }
 
-// keepUpInEntry bounds the values that the running entry has brought back into memory. No command may be running.
+// keepUpInEntry limits the memory of the cold values that the running entry has loaded, by spilling them again if
+// necessary. No command may be running.
 func (m *Machine) keepUpInEntry() {
 	if m.spiller != nil {
 		m.spiller.KeepUpInEntry(m.keys)
@@ -91,7 +94,7 @@ func onlyCommands(p *entry.Proposal) bool {
 	return !slices.ContainsFunc(p.Commands, func(c entry.Command) bool { return c.Caller != nil })
 }
 
-// coldReadsFor returns what follows the cold values of a command, or nil if it uses none.
+// coldReadsFor returns the cold.Reads that tracks the cold values of a command, or nil if the command uses no values.
 func (r *reader) coldReadsFor(c *dispatch.Command) *cold.Reads {
 	if c.Script == nil && !c.UsesValues(nil) { // no read has Overwrites, which needs the arguments
 		return nil

@@ -74,9 +74,9 @@ func (m *Machine) warm(ps iter.Seq[*entry.Proposal], admit func(*cold.Hold, *col
 	return h
 }
 
-// The calls of Command.Preloads end once they have visited this many pages or entries. Otherwise their time and memory would
-// be the product of a pipeline's length and a value's. The writer gets less, because the entry's step limit does not cover
-// this work, and may defer most of the commands.
+// These limit how many pages or entries the Command.Preloads calls of one batch visit in total. Without a limit, their
+// time and memory would grow with the pipeline's length times the value's length. The writer's limit is lower, because
+// the entry's step limit does not cover this work, and may defer most of the commands.
 const (
 	proposerVisits = 1 << 17
 	writerVisits   = 1 << 13
@@ -131,7 +131,8 @@ func (r *reader) lookUp(c *dispatch.Command, db int, args [][]byte) {
 	r.enter(&none, 0)
 	if space := r.shared.Keys.Space(); space.HasDB(db) {
 		r.view.Reset(space, db, r.at)
-		r.cold.All = false // a value that is noted counts as absent, and the call needs its declared ones
+		// With All, even a cached value would look absent, but the call needs the values of its declared keys.
+		r.cold.All = false
 		r.view.ClusterVersion, r.view.Cold = r.version(), &r.cold
 		c.LooksUp(&r.view, args)
 	}

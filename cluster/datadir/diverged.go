@@ -38,7 +38,7 @@ func (d *Dir) Divergence() (*Divergence, error) {
 }
 
 // ReadDivergence is like Dir.Divergence for the file at path, in a data directory of the given cluster. It ignores a
-// fork from another cluster, which a recovery has left.
+// fork that was recorded under another cluster UUID, because such a record predates a recovery.
 func ReadDivergence(path, cluster string) (*Divergence, error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -7,8 +7,9 @@ import (
 
 const historyMagic = "RKVterms"
 
-// HistoryFile persists the record of the committed log (cluster/internal/history), which is opaque here. Like the
-// starts file, it is overwritten in place. Its content is the cluster's UUID, a newline and the record.
+// HistoryFile persists the record that cluster/internal/history keeps of the committed log. This package treats the
+// record as opaque bytes. The file is overwritten in place (see slotFile), and holds the cluster's UUID, a newline and
+// the record.
 type HistoryFile struct{ slots *slotFile }
 
 // OpenHistory opens or creates the history file. The record is nil unless the file has one for the given cluster.

@@ -31,8 +31,8 @@ type Wait struct {
 	From uint64
 	// Timeout is in milliseconds. 0 means forever.
 	Timeout int64
-	// Partial is set for a read that runs at its timeout and returns the data so far, instead of a null. Its arguments are
-	// resolved even if it need not wait.
+	// Partial is set for a read that runs when it times out and returns the data so far, instead of a null. Relative
+	// positions in its arguments, such as "$", are resolved even if the read does not block; see ResolveIDs.
 	Partial bool
 	// Reader is set for a call that reads from a position. Without it, each member serves one call.
 	Reader Reader

@@ -52,20 +52,22 @@ type Command struct {
 	// fsm.MaxGrowth is rejected, so the estimate must be tight and identical on every replica. The
 	// function charges for its own work with View.Spend.
 	Expands func(*keyspace.View, Args) int64
-	// ParseMemory returns the memory of a call's parsed arguments, such as a filter or a path. It is reserved before any
-	// handler or estimate sees them, so changing it requires a new cluster version. It defaults to AnyGrammar, except
-	// in commands that are older than feature.ReservedMemory.
+	// ParseMemory returns the bytes needed to parse a call's arguments, such as a filter or a path. That memory is
+	// reserved before a handler or a growth estimate runs. The amount decides whether a logged command fails, so
+	// changing it requires a new cluster version. The default is AnyGrammar, except in commands that are older than
+	// feature.ReservedMemory.
 	ParseMemory func(Args) int
 	// LooksUp is set for a command that uses keys which it does not declare. It looks up the keys that a call is likely
 	// to use, so that their values can be read from disk in advance.
 	LooksUp func(*keyspace.View, Args)
-	// Preloads is set for a command that may need many cold pages of a long value for a short reply. It adds the pages that
-	// it knows to View.Cold. If it must search for them, it returns a function that does so after the View has ended.
-	// It adds the number of pages or entries that it visits to View.Steps. inTransaction is set if the call will have an
-	// undo log.
+	// Preloads is set for a command that may need many cold pages of a long value for a short reply. The function adds
+	// the pages that it can identify without disk reads to View.Cold. If finding the pages takes a search, it returns
+	// a callback, which searches after the View has ended. It adds the number of pages or entries that it visits to
+	// View.Steps. inTransaction is set if the call will have an undo log.
 	Preloads func(v *keyspace.View, args Args, inTransaction bool) func(*cold.Hold)
-	// OneValueAtATime marks a command on several keys that is done with each value before it looks up the next. It
-	// reserves the memory of only the largest value that may be cold, so changing it requires a new cluster version.
+	// OneValueAtATime marks a multi-key command that is done with each value before it looks up the next. Such a
+	// command reserves memory only for the largest value that may be cold. Changing the flag therefore requires a new
+	// cluster version.
 	OneValueAtATime bool
 	// Repeats is set for Write commands whose work is multiplied by repeating an argument. Complete makes
 	// the handler skip or limit that work; see WithoutRepeats.

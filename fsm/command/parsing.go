@@ -52,8 +52,9 @@ func (c *Command) reserveParsing() {
 	c.Grows, c.Expands = inner.guardEstimate(c.Grows), inner.guardEstimate(c.Expands)
 }
 
-// guardEstimate skips an estimate of growth that has no memory to parse the call. An estimate without a Meter is only a
-// forecast, which Apply checks again.
+// guardEstimate wraps a growth estimate so that it returns 0 if there is no memory to parse the call. If the View has
+// no Meter, the wrapper also returns 0 for a call that is costly to parse. That is safe, because such an estimate is
+// only a forecast, which Apply checks again.
 func (c *Command) guardEstimate(estimate func(*keyspace.View, Args) int64) func(*keyspace.View, Args) int64 {
 	if estimate == nil {
 		return nil

@@ -7,8 +7,8 @@ import (
 
 // Query describes a Read command that finds its keys by their contents instead of naming them.
 type Query struct {
-	// Authorize returns an error if a call finds a key that mayRead refuses. It returns nil for an invalid call.
-	// If it is nil, the handlers must skip the keys that View.MayRead refuses.
+	// Authorize returns an error if a call finds a key that mayRead refuses. It returns nil for an invalid call. If
+	// the Authorize field is nil, the handlers must skip the keys that View.MayRead refuses.
 	Authorize func(v *keyspace.View, args Args, mayRead func(key []byte) bool) error
 	// Part returns one group's share of the result. It travels between nodes, so its encoding must stay compatible.
 	Part func(*keyspace.View, Args) ([]byte, error)

@@ -13,13 +13,15 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	if b.Route.SeparatesSlots() {
 		b.separate(&item{args: args, decl: decl})
 	}
-	if b.publishes && decl.Kind == spec.Write && catalog.RunsScript(decl) { // its messages are sent while it runs, and would overtake the batch's
+	// A script sends its messages while it runs, so they would overtake the batch's pending publications.
+	if b.publishes && decl.Kind == spec.Write && catalog.RunsScript(decl) {
 		b.Flush()
 	}
 	b.orderUsage(decl, args)
 	reserved, err := b.memory.Admit(db, decl, args)
 	if err != nil && !b.isDuplicate(db, args, b.Credentials) {
-		if here, _ := b.Gate.Check(decl, args); here { // another group has memory of its own
+		// This group's memory limit does not apply to a command that another group runs.
+		if here, _ := b.Gate.Check(decl, args); here {
 			return err
 		}
 	}

@@ -15,8 +15,8 @@ import (
 type arrivals struct {
 	previous, read int64 // when the previous and the current pipeline were read
 	finished       int64 // when the last batch has ended
-	commands       int   // in the pipeline; 0 without a connection
-	wall           int64 // Config.Wall at the time read; 0 until it is needed
+	commands       int   // length of the current pipeline; 0 without a connection
+	wall           int64 // read, converted to the Config.Wall clock; 0 until it is needed
 
 	used    bool // the client has sent a command that needs its arrival time
 	checked bool // queued is known, rather than guessed from finished
@@ -32,7 +32,8 @@ func (b *Batch) BeginPipeline(now int64, commands int) {
 	a.previous, a.read, a.commands, a.wall = a.read, now, commands, 0
 }
 
-// EndPipeline must be called before the replies are sent, because a client that waits for them has no queued input.
+// EndPipeline records whether more input arrived while the pipeline ran. It must be called before the replies are
+// sent. After that, pending input could also be the client's response to those replies.
 func (b *Batch) EndPipeline() {
 	const slow = 2 // milliseconds; a shorter wait is not worth a system call
 	if a := &b.arrivals; a.used && b.In != nil {

@@ -185,9 +185,10 @@ func (b *Batch) answerBlocked(reason block.Reason, hungUp bool) {
 	}
 }
 
-// missedFirstRun reports whether a command whose client has closed its side of the connection was canceled before it could take
-// the data that it found. Redis runs a command before it notices the end of the input, and a client that has only
-// half-closed expects the reply. After a long wait the client has probably left, and must consume nothing.
+// missedFirstRun reports whether a blocking command had data on arrival, but was canceled before it ran because its
+// client closed its side of the connection. Redis runs a command before it notices the end of the input, and a client
+// that has only half-closed expects the reply. After a long wait the result is false: the client has probably left,
+// and must consume nothing.
 func (b *Batch) missedFirstRun(p *api.Content) bool {
 	const maxWait = time.Second
 	return b.blocking.hadData && b.Waiter.Waited < maxWait && b.canServe(p)

@@ -60,15 +60,15 @@ func (b *Batch) AddChained(args [][]byte, decl *spec.Command, silent bool, posit
 	return nil
 }
 
-// CanRouteChain is like CanChain, for a command that the router would run. This node cannot see whether the command has data, so
-// it must stand between a write and another command.
+// CanRouteChain is like CanChain, for a command that the router would run. This node cannot see whether the command
+// has data, so the command starts a chain only if a write precedes it and another command follows it.
 func (b *Batch) CanRouteChain(args [][]byte, last bool) bool {
 	return b.Refusal == nil && b.writes && (!last || b.Chained()) &&
 		b.cfg.Machine.Version() >= feature.Chains && admission.Size(args) <= maxProposalBytes
 }
 
-// RouteChain leaves the chain that begins at the given position, if there is one, to the router. Only commands on the slot and
-// publications may follow in it.
+// RouteChain marks the chain that begins at the given pipeline position, if there is one, to be run by the router.
+// From then on, only publications and commands on the given slot may join the chain.
 func (b *Batch) RouteChain(position, slot int) {
 	if b.chain.state == chainOpen && b.chain.position == position {
 		b.chain.state, b.chain.slot = chainRouted, uint16(slot)
@@ -83,7 +83,8 @@ func (b *Batch) RoutedChain() (slot int, ok bool) {
 // Chained reports whether the batch has a chain that has not run, or has stopped.
 func (b *Batch) Chained() bool { return b.chain.state != noChain }
 
-// Stopped reports whether a chain has stopped. The current command then comes too early, and must have no effect or reply.
+// Stopped reports whether a chain has stopped. Earlier commands must then be dispatched again, so the current command
+// must have no effect or reply yet.
 func (b *Batch) Stopped() bool { return b.chain.state == chainStopped }
 
 // TakeStop ends the state that Stopped reports. It returns the position in the pipeline of the first command that did not run.
@@ -151,7 +152,8 @@ func (b *Batch) dropResults(from int) (kept int) {
 		rs.list[n].reply, kept = rs.list[n].reply[:size], n+1
 	}
 	for i := kept; i < len(rs.list); i++ {
-		if errors.Is(rs.list[i].err, api.ErrUnknownOutcome) { // the stop keeps it from taking effect, but the log may still refer to it
+		// The proposal cannot take effect after the stop, but the log may still refer to its memory.
+		if errors.Is(rs.list[i].err, api.ErrUnknownOutcome) {
 			b.In.Abandon()
 			*b.scratch = scratch{}
 		}

@@ -65,7 +65,8 @@ func (b *Batch) readOne(it *item) {
 		if !b.blockOnFollower(it, &p) {
 			return
 		}
-		var turn *conn.Turn // writeReplies takes none before a wait
+		// writeReplies takes no Turn for a command that may block, so take it here, after the wait.
+		var turn *conn.Turn
 		if b.cfg.Buffers.LimitsReads() {
 			b.waitBetweenReplies(func() { turn = b.awaitReplyMemory() })
 		}
@@ -166,7 +167,8 @@ func (b *Batch) waitBetweenReplies(wait func()) {
 	t.settle(b.writes)
 }
 
-// replyError returns reply as an error, if it is one. A script can choose the text, so it is no resp.Error.
+// replyError converts an error reply to an error, and returns nil for any other reply. The result is not a resp.Error,
+// because a script may have chosen the text.
 func replyError(reply []byte) error {
 	if text, ok := bytes.CutPrefix(reply, []byte("-")); ok {
 		return errors.New(string(bytes.TrimSpace(text)))

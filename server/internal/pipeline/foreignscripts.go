@@ -8,10 +8,11 @@ import (
 	"github.com/raftkv/raftkv/server/internal/router"
 )
 
-// EVAL caches a script only in the group that runs it. An unknown script may publish, so each EVALSHA of it would end its
-// batch. This file asks the other groups for such a script once.
+// EVAL caches a script only in the group that runs it. This node must assume that a script it does not know may
+// publish, so every EVALSHA of such a script would force a flush of the batch. To avoid that, this file asks the other
+// groups for the script once, and remembers whether it may publish.
 
-// maxForeignScripts is the size at which foreignScripts starts over.
+// maxForeignScripts is the number of entries at which foreignScripts is cleared.
 const maxForeignScripts = 4096
 
 // foreignScripts records whether the scripts of other groups may publish. A digest always names the same source, so no

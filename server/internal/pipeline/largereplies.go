@@ -60,8 +60,9 @@ func (b *Batch) largeReply() int64 {
 	return max(b.cfg.Admission.Evictor.Room()/roomDivisor, minLarge)
 }
 
-// separateLargeReplies runs the batch before next, if together they would get large replies from the log. Those stay in
-// memory until the batch ends, whereas a batch without writes sends each reply at once. write reports whether next is logged.
+// separateLargeReplies flushes the batch before next is added, if together they would get large replies from the log.
+// Such replies stay in memory until the batch ends, whereas a batch without writes sends each reply at once. write is
+// set if next needs a log entry.
 func (b *Batch) separateLargeReplies(next *item, write bool) {
 	if !write && !b.writes {
 		return

@@ -28,11 +28,11 @@ type Publication struct {
 	Err error
 
 	item   int // index in Batch.items
-	offset int // of the reply's gap in the output
-	end    int // of the reply in the buffer that fills the gaps
+	offset int // where the reply's gap is in the output
+	end    int // where the reply ends in the buffer that fills the gaps
 }
 
-// publications holds those of one batch, in order.
+// publications holds the Publications of one batch, in order.
 type publications struct {
 	list    []Publication
 	sent    int // list[:sent] are answered

@@ -10,8 +10,8 @@ import (
 // In a sharded cluster, the items of a batch keep their order only within a slot. This file ends the batch before an item
 // that depends on the other slots' items.
 
-// maxBatchSplits is the charge above which the next command that may be split starts a new batch, so that a long
-// pipeline does not use up the budget for large commands.
+// maxBatchSplits limits the total router.SplitCharge of a batch, in bytes. A command that would exceed it starts a new
+// batch, so that a long pipeline does not use up the memory budget for large commands.
 const maxBatchSplits = 256 << 10
 
 // ordering summarizes the items of a batch for separate.
@@ -23,7 +23,7 @@ type ordering struct {
 	sendsScript   bool // some item has a script's source, which its group will cache
 }
 
-// separate runs the batch unless it, which is about to be added, may share it.
+// separate flushes the batch if the item that is about to be added must not share a batch with the earlier items.
 func (b *Batch) separate(it *item) {
 	spans, charge := it.spansGroup(), int64(0)
 	if it.decl != nil && it.decl.Reach == spec.ManySlots && b.Route.SplitsCrossSlot() {
@@ -38,8 +38,9 @@ func (b *Batch) separate(it *item) {
 	b.order.spansGroup, b.order.splitCharge = spans, b.order.splitCharge+charge
 }
 
-// mayOvertake reports whether the item may publish a message while it runs, before a write of the batch to another slot has
-// been applied. A subscriber must find the earlier writes of the publisher. A cluster client orders its slots itself.
+// mayOvertake reports whether the item may publish a message before an earlier write of the batch to another slot has
+// been applied. That must not happen, because a subscriber expects to see the publisher's earlier writes. It is always
+// false for a cluster client, which orders its commands across slots itself.
 func (b *Batch) mayOvertake(it *item) bool {
 	if !b.mayPublish(it) {
 		return false

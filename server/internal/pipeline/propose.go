@@ -331,7 +331,8 @@ func SubmitSystem(log Log, changes ...api.Command) ([]byte, error) {
 	return SubmitLeased(log, nil, changes...)
 }
 
-// SubmitLeased is like SubmitSystem for a change that another node may have sent.
+// SubmitLeased is like SubmitSystem, for a change that another node may have forwarded. l is the sender's lease, or
+// nil for a client of this node.
 func SubmitLeased(log Log, l *lease.Lease, changes ...api.Command) ([]byte, error) {
 	ps := []api.Proposal{{Proto: 2, Lease: l}}
 	ps[0].System, ps[0].Commands = true, changes

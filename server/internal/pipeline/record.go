@@ -130,9 +130,9 @@ func (b *Batch) logIndexDenial(it *item, k int, decl *spec.Command, reply []byte
 	b.Identity.LogDenial(e)
 }
 
-// recordError counts the first value in reply if it is an error, and returns the rest. That value answers the item's kth
-// data command, or the whole transaction if decl is nil. It must not have been sent yet, because a routed session marks
-// it if it is a script's refusal.
+// recordError counts the first value in reply if it is an error, and returns the rest. That value answers the item's
+// kth data command, or the whole transaction if decl is nil. reply must not have been sent yet: if a routed session
+// has refused to run a script, recordError marks the error in place with router.RefusalPrefix.
 func (b *Batch) recordError(it *item, k int, decl *spec.Command, reply []byte) (rest []byte) {
 	if len(reply) == 0 {
 		return nil
@@ -160,13 +160,14 @@ func (b *Batch) recordError(it *item, k int, decl *spec.Command, reply []byte) (
 	return reply[n:]
 }
 
-// hasScriptError reports whether the item's kth data command, which is a script and has failed, may have chosen the text
-// of its error. Otherwise the script has had no effect, and the text is ours.
+// hasScriptError reports whether the error of the item's kth data command, a failed script, may come from the script
+// itself. Otherwise the server produced the error, and the script has had no effect.
 func (it *item) hasScriptError(k int) bool {
 	if it.outcome != nil && it.outcome.call != nil {
 		return !it.outcome.call.Rejected()
 	}
-	return k >= len(it.proposed) || it.proposed[k].ScriptError // only the leader knows if it has run the item for this node
+	// If the leader ran the item for this node, the error's origin is unknown here, so assume the script.
+	return k >= len(it.proposed) || it.proposed[k].ScriptError
 }
 
 // mayContainError reports whether reply might contain an error. It is fast, but also returns true

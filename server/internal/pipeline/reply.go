@@ -119,8 +119,9 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 	}
 }
 
-// sendsEarly reports whether even short replies must be sent before the next turn. They may be in a large buffer, which nothing
-// counts. And only a write shows whether a client that has stopped sending is gone, so that its reads need no further turns.
+// sendsEarly reports whether even short replies must be sent before the client takes its next conn.Turn. While memory
+// is tight, there are two reasons to do so. The replies may be in a large buffer that no budget accounts for. Or the
+// client has closed its sending side, and only a socket write shows whether it is gone and needs no more turns.
 func (b *Batch) sendsEarly() bool {
 	return b.cfg.Buffers.Tight() && b.cfg.Buffers.MaxReplies() == 1 &&
 		(cap(b.Out.Replies.Bytes()) >= conn.LargeBuffer || b.In != nil && b.In.Disconnected())

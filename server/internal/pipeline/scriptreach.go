@@ -38,7 +38,8 @@ func (r *scriptReach) observe(decl *spec.Command, args [][]byte) {
 	if !r.scoped {
 		r.scoped, r.scopeErr = true, r.scope.Add(r.script, r.args)
 	}
-	if r.scopeErr != nil { // the script's own keys are counted or rejected
+	// The declared keys already span slots, so the cross-slot setting counts or rejects the script.
+	if r.scopeErr != nil {
 		return
 	}
 	if r.counting && r.rejected == nil {

@@ -107,7 +107,8 @@ func (t *Tracker) trackDeclared(it *item) {
 	}
 }
 
-// takeReport invalidates what the scripts of a routed item have read untracked, and returns the item's own reply.
+// takeReport strips the report of undeclared keys from a routed item's reply, and returns the reply itself. It
+// invalidates those keys in the client-side cache, or the whole cache if there is no report.
 func (t *Tracker) takeReport(reply []byte) []byte {
 	rest, reported := bytes.CutPrefix(reply, []byte(reportHeader))
 	if !reported { // as from an older node

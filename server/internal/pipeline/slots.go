@@ -22,8 +22,8 @@ import (
 // A command never overtakes an unserved command of the same connection and slot: the state machine keeps
 // refusing the slot until the end of the entry, and the Log refuses the proposals of later entries.
 
-// An outcome is the answer to an item that takes no further part in its batch. It has a reply, an error, or a placement
-// that leaves the item to the router.
+// An outcome is the result for an item that was taken out of its batch's proposals. It holds the item's reply, its
+// error, or a placement which says that the router runs the item.
 type outcome struct {
 	reply     []byte
 	err       error

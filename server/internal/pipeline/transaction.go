@@ -149,7 +149,8 @@ func (t *Transaction) HasLocal() bool { return t.dataCount < len(t.Queue) && !t.
 
 // canInline reports whether this node's state machine can run all of the transaction's session commands.
 func (t *Transaction) canInline() bool {
-	if t.dataCount == len(t.Queue) || !t.Writes || !t.Keyed || t.Applied != nil { // a follower may have the leader run it if it has no keys
+	// A transaction without keys is excluded because a follower may send it to the leader to run.
+	if t.dataCount == len(t.Queue) || !t.Writes || !t.Keyed || t.Applied != nil {
 		return false
 	}
 	return !slices.ContainsFunc(t.Queue, func(q Queued) bool { return q.Local != nil && q.Inline == nil })

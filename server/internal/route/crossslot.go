@@ -15,7 +15,7 @@ import (
 // crossSlotLogInterval is the minimum time between log lines about the same command.
 const crossSlotLogInterval = time.Minute
 
-// maxLogSubjects limits the commands and scripts that are logged separately.
+// maxLogSubjects limits how many pairs of command and script have their own rate limit for log messages.
 const maxLogSubjects = 1024
 
 // Wildcards holds the characters that have a special meaning in a pattern of keys.
@@ -25,7 +25,7 @@ const Wildcards = `*?[\`
 type crossSlotStats struct {
 	mu     sync.Mutex
 	calls  map[string]int64     // by declared command
-	logged map[string]time.Time // by declared command, and script
+	logged map[string]time.Time // time of the last log message, by command and script
 }
 
 // RefusesCrossSlot reports whether commands must stay within one slot.
@@ -125,7 +125,8 @@ func (r *Route) CrossSlotCalls() map[string]int64 {
 	return maps.Clone(s.calls)
 }
 
-// add counts a call of the named command, which has run script unless that is empty.
+// add counts a call of the named command. script names the script that the call ran, and may be empty. add returns the
+// command's total count, and whether a log message is due.
 func (s *crossSlotStats) add(name, script string) (calls int64, log bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -31,8 +31,8 @@ func TooLarge(limit int64) resp.Error {
 	return resp.Error("ERR command exceeds the maximum size of " + strconv.FormatInt(limit, 10) + " bytes")
 }
 
-// NoMemory returns the reply to a command or transaction for which the budget for large commands has no memory.
-// oversized means that it would not fit even if it were the only one. Otherwise it has waited in vain for the others.
+// NoMemory returns the error reply for a command or transaction that does not fit into the memory budget for large
+// commands. If oversized is set, the request alone exceeds the budget. Otherwise other large commands are using it up.
 func NoMemory(oversized bool) resp.Error {
 	if oversized {
 		return "TRYAGAIN The request takes over a quarter of this node's free memory " +

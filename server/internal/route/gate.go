@@ -12,19 +12,20 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// homeSlot stands for the commands of the home group, which keep their order as those of one slot do.
+// homeSlot is the pseudo-slot under which a Gate records a refusal of a command for the home group. Those commands
+// keep their order, like the commands of one slot.
 const homeSlot = -1
 
-// A Gate places the commands of a pipeline by their slots. Once it has refused or redirected a command, it gives the same
-// answer to the pipeline's later commands for that slot, even if the slot arrives meanwhile. So no command overtakes one
-// that the client will send again.
+// A Gate decides by slot where each command of a pipeline runs. Once it has refused or redirected a command, it gives
+// the same answer to the pipeline's later commands for that slot, even if the slot moves to this group meanwhile. So
+// no command overtakes one that the client will send again.
 type Gate struct {
 	route   *Route
 	node    Node
 	refused map[int]error // by slot
 }
 
-// Node is the node as a session uses it.
+// Node is what a Gate needs from the local node.
 type Node interface {
 	// CatchUp waits until the node's state is as recent as the session's reads require, or until that has failed.
 	CatchUp()
@@ -62,8 +63,9 @@ func (g *Gate) AnyRefusal() error {
 	return nil
 }
 
-// Await returns a command's placement under v, which must come from Route.SlotView. While a move holds up the command,
-// it waits and updates v. It sets a zero deadline when it first needs one.
+// Await returns a command's placement under v, which must come from Route.SlotView. While a slot move blocks the
+// command, Await waits and updates v. If *deadline is zero, Await sets it before the first wait, so that several calls
+// can share one timeout.
 func (g *Gate) Await(ctx context.Context, c *Command, v *View, deadline *time.Time) (Placement, error) {
 	p, err := Place(c, v)
 	if c.CrossSlot != nil && p != Split {
@@ -128,7 +130,8 @@ func (g *Gate) CheckSlot(slot int) (here bool, err error) {
 	return false, err
 }
 
-// AtHome runs a command for the home group, unless an earlier one of the pipeline was refused.
+// AtHome calls run, which executes a command for the home group. If an earlier such command of the pipeline found that
+// group unavailable, AtHome returns the same error instead.
 func (g *Gate) AtHome(run func() error) error {
 	if err := g.Refusal(homeSlot); err != nil {
 		return err

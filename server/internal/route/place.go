@@ -10,8 +10,9 @@ import (
 
 // Place decides where a command runs. It does no I/O. The error is the reply for Refuse and RedirectToGroup.
 //
-// A command is asked about up to three times, because each answer needs the previous one: at dispatch whether it spans
-// groups, with its batch which group has its slot, and once for the whole batch how this group runs it.
+// Place is called up to three times for a command, because each decision depends on the previous one. At dispatch, it
+// decides whether the command spans groups. When the batch runs, it decides which group owns the command's slot.
+// Finally, one call for the whole batch decides how this group runs it.
 func Place(c *Command, v *View) (Placement, error) {
 	switch {
 	case v.Behind && v.mayMisplace(c):
@@ -103,7 +104,7 @@ type Command struct {
 	Wrapped   bool // it has a prefix such as RAFT.ONCE, which only one group can record
 	InMulti   bool
 	Logged    bool // it needs a log entry
-	Modifies  bool // unlike a read-only script, which is logged only if it is new
+	Modifies  bool // it may change data; a read-only script may be Logged without that
 	Blocks    bool
 }
 
@@ -152,9 +153,9 @@ type View struct {
 
 func (v *View) routesKeys() bool { return v.Routes && v.Shards.Sharded() }
 
-// mayMisplace reports whether the entries that the node lacks could change a command's placement, in a way that the state
-// machine would not catch. After a restart the node has the settings of its snapshot, which may be from before the
-// cluster was sharded.
+// mayMisplace reports whether the log entries that this node has yet to apply could change a command's placement, in a
+// way that the state machine would not catch. For example, a restarted node has the settings of its snapshot, which
+// may predate the sharding of the cluster.
 func (v *View) mayMisplace(c *Command) bool {
 	switch {
 	case c.Reach == spec.HomeGroup:

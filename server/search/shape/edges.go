@@ -9,7 +9,7 @@ import (
 // minIndexedVertices is the size from which an index of a query's edges is faster than a scan.
 const minIndexedVertices = 32
 
-// An edgeIndex finds the edges of a polygon by their boxes.
+// An edgeIndex finds the edges of a polygon by their bounding boxes.
 type edgeIndex struct {
 	tree  boxTree
 	edges []edgePosition // by record ID
@@ -38,7 +38,7 @@ func newEdgeIndex(s *Shape, box func(edgePosition) (low, high [2]float64)) *edge
 	return x
 }
 
-// search yields the edges whose boxes meet a box.
+// search yields the edges whose bounding boxes intersect the box from low to high.
 func (x *edgeIndex) search(low, high [2]float64, yield func(edgePosition) bool) {
 	_ = x.tree.RangeSearch(boxOf(low, high), func(id int) error { // the only error is errStop
 		if !yield(x.edges[id]) {

@@ -27,7 +27,7 @@ func (f *planeFigure) indexEdges() {
 
 func (s *Shape) edgeAt(at edgePosition) edge { return edge(s.rings[at.ring][2*at.vertex:]) }
 
-// edgesIn yields the edges whose boxes meet a box, and accounts for finding them.
+// edgesIn yields the edges whose bounding boxes intersect the box from low to high. It charges the work to spend.
 func (f *planeFigure) edgesIn(low, high [2]float64, spend func(int) bool) iter.Seq[edge] {
 	return func(yield func(edge) bool) {
 		switch {
@@ -66,7 +66,8 @@ const (
 	nearBoundary // too close to tell
 )
 
-// locate counts the edges that cross a ray from the first vertex of a ring to the right.
+// locate returns where the first vertex of ring lies relative to f. It casts a ray from the vertex to the right, and
+// counts the edges that the ray crosses.
 func (f *planeFigure) locate(ring []float64, spend func(int) bool) location {
 	x, y, crossings, uncertain := ring[0], ring[1], 0, false
 	for e := range f.edgesIn([2]float64{x, y}, [2]float64{f.Max[0], y}, spend) {
@@ -104,7 +105,8 @@ func (f *planeFigure) covers(ring []float64, spend func(int) bool) bool {
 // encloses leaves only touching boundaries to the library's overlay, which is slow and needs memory for every crossing.
 func (f *planeFigure) encloses(inner figure, spend func(int) bool) (bool, error) {
 	o := inner.(*planeFigure)
-	if o.isPoint() { // the overlay too takes a point within rounding distance for a part of the boundary
+	// The library's overlay also treats a point within rounding distance as part of the boundary.
+	if o.isPoint() {
 		return f.locate(o.rings[0], spend) == inside, nil
 	}
 	if !f.covers(o.rings[0], spend) {
@@ -185,7 +187,8 @@ func (e edge) box() (low, high [2]float64) {
 	return [2]float64{min(e[0], e[2]), min(e[1], e[3])}, [2]float64{max(e[0], e[2]), max(e[1], e[3])}
 }
 
-// hasExactly reports whether a point in e's box is on e without any rounding: at an end, or on an edge along an axis.
+// hasExactly reports whether a point in e's bounding box is certain to lie on e, regardless of rounding. That is so if
+// the point is an endpoint, or if e is parallel to an axis.
 func (e edge) hasExactly(x, y float64) bool {
 	return e[0] == e[2] || e[1] == e[3] || x == e[0] && y == e[1] || x == e[2] && y == e[3]
 }

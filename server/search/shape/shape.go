@@ -1,7 +1,8 @@
 // Package shape parses points and polygons from well-known text, and tests their spatial relations on a plane or on a
 // sphere. It knows nothing about indexes or queries.
 //
-// A Shape holds only its coordinates, so its memory is known. The geometry libraries' forms last for one [Test].
+// A Shape holds only its coordinates, so its memory use is known. The representations that the geometry libraries need
+// live only as long as one [Test].
 package shape
 
 import (

@@ -18,11 +18,12 @@ type sphereFigure struct {
 	rings   [][]s2.Point // closed, or one point
 	polygon *s2.Polygon  // nil for a point
 
-	index *edgeIndex   // of the edges' projections; may be nil
-	axes  [2]r3.Vector // of the plane of the projections
+	index *edgeIndex   // finds edges by their projections on a plane; nil until indexEdges
+	axes  [2]r3.Vector // span that plane
 }
 
-// indexEdges projects the edges on the plane that touches the first vertex. A projection never moves two points apart.
+// indexEdges projects the edges onto the tangent plane at the first vertex, and indexes the projections. Projecting
+// never increases a distance, so edges that are close on the sphere are close in the index.
 func (f *sphereFigure) indexEdges() {
 	origin := f.rings[0][0].Vector
 	f.axes = [2]r3.Vector{origin.Ortho(), origin.Cross(origin.Ortho())}

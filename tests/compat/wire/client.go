@@ -15,8 +15,8 @@ type client struct {
 	run     *run
 	id      int
 	subject string  // names the cohort in findings
-	model   *script // has generated all steps, so it holds their effects
-	failed  bool    // the effects are unknown
+	model   *script // has already generated all steps, so it holds the expected final data
+	failed  bool    // the client failed, so its final data is unknown
 }
 
 func (c *client) script() iter.Seq[step] { return newScript(c.run.seed, c.id, c.cohort).all() }

@@ -52,11 +52,11 @@ const (
 	quiet  topic = "quiet"  // gets only a few small messages
 )
 
-// tags are hash tags in the four quarters of the slots, so that they cover both groups of a router.
+// tags holds one hash tag for each quarter of the slot range, so that keys reach both groups of the router target.
 var tags = []string{"{b}", "{c}", "{d}", "{a}"}
 
 const (
-	maxOffset  = 1 << 16 // of a value in noise
+	maxOffset  = 1 << 16 // the largest offset at which a value starts in noise
 	maxKeySize = 1 << 14
 	setAndGet  = "redis.call('SET', KEYS[1], ARGV[1]) return {redis.call('INCR', KEYS[2]), redis.call('GET', KEYS[1])}"
 )

@@ -93,7 +93,8 @@ func (s *socket) Read(b []byte) (int, error) {
 	allowed, paced := s.reads.wait(len(b))
 	s.paused.Store(false)
 	for watch := s.watch(); ; {
-		_ = s.SetReadDeadline(time.Now().Add(stallCheckInterval)) // fails only if the read will
+		// If setting the deadline fails, the read fails too.
+		_ = s.SetReadDeadline(time.Now().Add(stallCheckInterval))
 		n, err := s.Conn.Read(b[:allowed])
 		s.count(&s.reads, n, paced)
 		if !errors.Is(err, os.ErrDeadlineExceeded) {

@@ -26,7 +26,7 @@ type subscriber struct {
 
 	mu       sync.Mutex
 	received map[string]traffic // by lane, up to the first gap
-	gaps     map[string]error   // the first gap in each lane
+	gaps     map[string]error   // by lane (see type lane): the error for its first out-of-sequence message
 }
 
 func newSubscriber(sub subscription, conn *conn) *subscriber {
@@ -118,7 +118,7 @@ func (s *subscriber) parseMessage(push reply) (lane string, number, size int, ok
 	if len(fields) < 4 || !bytes.HasPrefix(name, []byte(s.topic)) {
 		return "", 0, 0, false
 	}
-	number, _ = strconv.Atoi(string(fields[1])) // 0 is invalid for both
+	number, _ = strconv.Atoi(string(fields[1])) // a parse error yields 0, which is rejected below
 	size, _ = strconv.Atoi(string(fields[2]))
 	return string(fields[0]), number, size, number > 0 && size > 0 && bytes.Equal(fields[3], messageBody(number, size))
 }

@@ -25,7 +25,7 @@ type item struct {
 	key   key
 	value any
 	size  int64
-	uses  atomic.Int32 // recent ones, up to maxUses
+	uses  atomic.Int32 // number of recent uses, up to maxUses
 
 	// These are guarded by cache.mu.
 	pins         int
@@ -47,7 +47,7 @@ type cache struct {
 
 	mu      sync.RWMutex // guards the fields below
 	items   map[key]*item
-	ring    item // its newer is the oldest item
+	ring    item // sentinel of the circular list; ring.newer is the oldest item
 	pinned  int64
 	loading map[key]chan struct{} // closed when the load ends
 }

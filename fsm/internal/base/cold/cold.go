@@ -77,8 +77,8 @@ type Checkpoint interface {
 // Config lets keyspaces keep values on disk. It must not be modified once it is in use.
 type Config struct {
 	NewFiles func() Files
-	// Budget is the size of the data that should stay in memory. The cache takes a third as much again, and what that
-	// data leaves unused.
+	// Budget is the size of the data that should stay in memory. The cache gets an additional third of Budget, plus
+	// whatever part of Budget the hot data leaves unused.
 	Budget int64
 	// Room, if set, returns the bytes by which the files may still grow. It must be cheap.
 	Room func() int64

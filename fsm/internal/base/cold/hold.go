@@ -17,8 +17,9 @@ type Hold struct {
 // stallTimeout is how long Admit waits if no Hold grows or ends, as when the cluster has no leader.
 const stallTimeout = 2 * time.Second
 
-// Admit waits until the values and answers of r fit into the cache beside those of the earlier Holds. If those make no progress, it
-// empties r instead. Call it at most once, and never as the writer or with a view, because Holds wait for the writer.
+// Admit waits until the values and answers of r fit into the cache together with those of earlier Holds. If the
+// earlier Holds make no progress for stallTimeout, Admit empties r instead. Call it at most once. The writer and the
+// holder of a view must not call it, because the earlier Holds wait for the writer.
 func (h *Hold) Admit(r *Reads) {
 	switch size := r.bytes + r.answers; {
 	case size <= smallRead || !h.uses(r.store):
@@ -29,7 +30,8 @@ func (h *Hold) Admit(r *Reads) {
 	}
 }
 
-// uses reports whether h belongs to s. The keyspace may be replaced at any time.
+// uses binds h to s on first use, and reports whether h is bound to s. The Store may differ between calls, because the
+// keyspace may be replaced at any time.
 func (h *Hold) uses(s *Store) bool {
 	if h.store == nil {
 		h.store = s
@@ -45,7 +47,8 @@ func (h *Hold) Load(r *Reads) {
 	}
 }
 
-// pin reports whether h keeps an item, which may be nil. A part of the cache remains for the clients that read.
+// pin tries to pin it, which may be nil, and reports whether it succeeded. An eighth of the cache is never pinned, so
+// that readers can still use the cache.
 func (h *Hold) pin(s *Store, it *item) bool {
 	if it == nil || !h.uses(s) || !s.cache.pin(it, s.cache.limit.Load()/8*7) {
 		return false
@@ -72,7 +75,8 @@ func (h *Hold) keep(p *Page, form Form, decode Decoder) (result any, ok bool) {
 	if err != nil {
 		return nil, false
 	}
-	if h.admitted > 0 { // several long searches would make every short request wait for their time slices
+	// Yield the CPU, or several long searches would make every short request wait for their time slices.
+	if h.admitted > 0 {
 		runtime.Gosched()
 	}
 	return it.value, h.pin(p.store, it)

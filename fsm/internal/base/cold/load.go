@@ -122,7 +122,8 @@ func (s *Store) Loan(thawed int64) int64 {
 	return s.loan
 }
 
-// SetUnused lets the cache have the given bytes of the budget, which the hot data does not use. They may be negative.
+// SetUnused adds to the cache's limit the bytes of the budget that the hot data does not use. A negative number counts
+// as 0.
 func (s *Store) SetUnused(bytes int64) {
 	s.cache.setLimit(s.minCache + max(bytes, 0))
 }

@@ -12,7 +12,8 @@ const (
 	smallRead = 32 << 10
 	// claimBytes is how much may be read between two claims on the Heap.
 	claimBytes = 1 << 20
-	// claimBackoff applies instead after a refusal, because each one costs a garbage collection.
+	// claimBackoff is how much more may be read after a refused claim, because each refusal costs a garbage
+	// collection.
 	claimBackoff = 4 * claimBytes
 )
 
@@ -22,9 +23,9 @@ type Heap interface {
 	Unclaim(n int64)
 }
 
-// memory bounds the cold values that are in the heap, but not in the cache. Whoever has a share of one of the first
-// three semaphores waits only for loading and the disk, and never for the lock of a keyspace. Waiting for them with that
-// lock, or with a view, is thus safe.
+// memory bounds the cold values that are in the heap, but not in the cache. A holder of loading, ahead or users waits
+// only for loading and the disk, never for the lock of a keyspace. So it is safe to acquire these three semaphores
+// while holding that lock or a view.
 type memory struct {
 	loading   semaphore // the bytes that are being read or decoded
 	ahead     semaphore // the bytes of the clients' Reads that are being loaded; it keeps the queue of loading short
@@ -68,7 +69,7 @@ func (s *Store) HasMemory(n int64) bool {
 	return ok
 }
 
-// claim is like Heap.Claim, but gives up the items that are not pinned before it fails.
+// claim is like Heap.Claim, but drops the unpinned cache items and retries before it fails.
 func (s *Store) claim(n int64) bool {
 	return s.cfg.Heap.Claim(n) || s.cache.clear(false) && s.cfg.Heap.Claim(n)
 }

@@ -171,9 +171,9 @@ func (p *Page) BeforeThaw() *Pager {
 	return s.NewWritingPager()
 }
 
-// AfterUndo is called by the writer once it has brought back size bytes, including p, to undo a change.
-// A rollback may do that in any number of values, so after the first few pages AfterUndo returns a Pager, with which the
-// value must spill. Otherwise it returns nil.
+// AfterUndo is called by the writer after it has loaded size bytes, including p, back into memory to undo a change. A
+// rollback may load pages of any number of values, so the total for each log entry is limited. Below the limit,
+// AfterUndo returns nil. From then on it returns a Pager, which the caller must use to spill the value again.
 func (p *Page) AfterUndo(size int) *Pager {
 	s := p.store
 	if s.pages.undone.Add(int64(max(size, p.Size()))) < maxThawedPages*int64(s.pageSize()) {

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 )
 
-// Reads follows the cold values of some commands. It first collects those that they are going to use, so that they can be
-// read and decoded in parallel and without a lock. It then limits how many readers use values at once. The zero value is
-// empty.
+// Reads tracks the cold values of some commands. It first collects the values that the commands are going to use, so
+// that they can be read and decoded in parallel and without a lock. It then limits how many readers use values at
+// once. The zero value is empty.
 type Reads struct {
 	// InPlace makes Lacks report false, for commands that will not run again.
 	InPlace bool
@@ -21,7 +21,7 @@ type Reads struct {
 	answers  int64 // the memory that ExpectAnswer has announced
 
 	used     int    // bytes since Release
-	admitted *Store // whose memory.users r has a share of, or nil
+	admitted *Store // the Store whose memory.users semaphore r holds, or nil
 }
 
 // Lacks reports whether the use of a value should wait for Load. isDecoded is set if its Request has a Decoder.
@@ -94,8 +94,9 @@ func (r *Reads) reset() {
 	r.store, r.requests, r.bytes, r.answers = nil, r.requests[:0], 0, 0
 }
 
-// Use precedes the use of a value of the given size. A command keeps its values alive while it waits for the next one, or
-// for a core, so Use waits while too many others are running. It waits at most once until Release.
+// Use must be called before a command uses a value of the given size. A command keeps its values in memory while it
+// waits for the next value or for a CPU, so Use blocks while too many other commands hold values. It blocks at most
+// once until Release.
 func (r *Reads) Use(s *Store, size int) {
 	if r.used += size; r.used > smallRead && r.admitted == nil {
 		s.memory.users.acquire(MaxSize)
