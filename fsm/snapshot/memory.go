@@ -94,8 +94,9 @@ func (l *loader) spill() {
 	l.Space.SpillLoaded(l.keys.run, l.keys.db, func() bool { return l.target.Memory == nil || l.target.Memory.Reserve(0) })
 }
 
-// reserveLarge precedes an allocation that is out of proportion to the latest input, and reports whether it may
-// proceed. The blocks that other goroutines decode are too short to need it.
+// reserveLarge reserves memory for an allocation of n bytes, if n is too large for the regular reservation per
+// stepBytes of input. It reports whether the allocation may proceed. The blocks that other goroutines decode are too
+// short to need it.
 func (c *chunkReader) reserveLarge(n int) bool {
 	if n > stepBytes && c.err == nil && c.frames != nil && c.frames.reserve != nil {
 		if err := c.frames.reserve(int64(n)); err != nil {

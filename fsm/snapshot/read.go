@@ -85,7 +85,7 @@ type loader struct {
 	Loaded
 	types    *keyspace.Types
 	target   Target
-	spilled  bool  // see spill
+	spilled  bool  // spill has run, so all further values are loaded cold
 	deferred int64 // what deferSpilling has added to the budget
 	discard  bool  // see Validate
 	serial   bool  // see ValidateSerially

@@ -22,7 +22,8 @@ const (
 	waitsTTL = 500 * time.Millisecond
 )
 
-// Pace is how promptly a node gets committed entries applied, whatever it waits for. It is zero from older binaries.
+// Pace describes how promptly a node applies committed entries, regardless of what causes a delay. Older binaries
+// report the zero value.
 type Pace struct {
 	Applied uint64        `json:",omitempty"` // the applied index
 	Waiting time.Duration `json:",omitempty"` // how long committed entries have been waiting

@@ -34,7 +34,7 @@ type Divergence struct {
 	mu         sync.Mutex // serializes changes to the marker
 	replacedAt uint64     // guarded by mu; index at which the state was replaced; audit results up to it are obsolete
 	swapped    bool       // guarded by mu; a rebuild has replaced the state, which may now be persisted
-	installed  bool       // guarded by mu; the same for a snapshot from the leader
+	installed  bool       // guarded by mu; like swapped, but a snapshot from the leader replaced the state
 
 	onChange func(api.Divergence) // guarded by mu, and called with it held; may be nil
 }

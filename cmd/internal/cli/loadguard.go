@@ -39,7 +39,8 @@ func (p *process) guardLoading() {
 // Shortage implements fsm.LoadGuard. Keys are stored in hash order, so the rest of a snapshot is usually like its start.
 func (g *loadGuard) Shortage(n int64, fraction float64, remaining int64) error {
 	used := g.Resident() + n
-	if n > used/2 { // a single value says nothing about the others
+	// One large allocation dominates, so extrapolating from the loaded fraction would mislead.
+	if n > used/2 {
 		return g.explain(used + remaining)
 	}
 	return g.explain(int64(float64(used) / fraction))

@@ -10,8 +10,9 @@ import (
 	"github.com/raftkv/raftkv/cluster/lease"
 )
 
-// The first stream of a tunnel carries its lease. The accepting end sends a stamp, the dialing end answers with a deadline, and so
-// on. An older binary takes the stream for an idle client, and sends no stamp.
+// The first stream of a tunnel renews its lease. The accepting end sends its current time, and the dialing end answers
+// with the lease's new deadline. This exchange repeats until the tunnel ends. An older binary treats the stream as an
+// idle client, and never sends its time.
 
 // leaseOrigin marks that stream.
 var leaseOrigin = Origin{ID: -1, Addr: "lease"}

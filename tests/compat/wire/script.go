@@ -56,7 +56,7 @@ const (
 var tags = []string{"{b}", "{c}", "{d}", "{a}"}
 
 const (
-	maxOffset  = 1 << 16 // the largest offset at which a value starts in noise
+	maxOffset  = 1 << 16 // values start at offsets below this in noise
 	maxKeySize = 1 << 14
 	setAndGet  = "redis.call('SET', KEYS[1], ARGV[1]) return {redis.call('INCR', KEYS[2]), redis.call('GET', KEYS[1])}"
 )

@@ -20,7 +20,8 @@ const (
 // These errors make Repeat try again.
 var (
 	errUncovered = errors.New("the groups' parts omit or repeat a slot")
-	// ErrOutdated means that the groups disagree on something other than their slots, so holding moves would not help.
+	// ErrOutdated means that the groups disagree on something other than slot ownership, so pausing slot moves
+	// (HoldMoves) would not help.
 	ErrOutdated = errors.New("a group is outdated")
 )
 

@@ -23,7 +23,7 @@ type Scenario struct {
 	groups, voters int          // voters is the size of each group
 	settings, last nodeSettings // last is for the last node, and may be smaller
 	archive, cache bool
-	deletesFirst   bool // the keys are deleted before the restart, which would hide a leak
+	deletesFirst   bool // also delete the keys before the restart, because restarting would hide a leak
 	phases         []phase
 }
 

@@ -28,7 +28,7 @@ const (
 	// A load ends early once the nodes have used this much CPU time in all. Unlike a limit on wall time, that leaves the
 	// same work on a busy machine.
 	maxFillCPU, maxSweepCPU = 10 * time.Second, 3 * time.Second
-	// It also ends if no reply arrives for stallTimeout while the nodes are idle, as with blocking commands.
+	// A load also ends if no reply arrives for stallTimeout while the nodes are idle, as with blocking commands.
 	stallTimeout = 3 * time.Second
 
 	recoveryTimeout = 2 * time.Minute

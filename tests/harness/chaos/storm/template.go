@@ -18,7 +18,7 @@ import (
 type template struct {
 	head, body, separator, tail string
 	repeats                     int  // of body, each time for the next key
-	replies                     int  // in RESP
+	replies                     int  // the number of RESP replies that the request gets
 	spreads                     bool // each placeholder in body takes another key
 }
 
