@@ -3,6 +3,8 @@ package cluster
 import (
 	"testing"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
 )
 
 // The leader tracks which followers have stored a write, across a follower's restart.
@@ -49,4 +51,27 @@ func testHolders(t *testing.T) {
 		t.Fatal(err)
 	}
 	soon(three, "another node leads")
+}
+
+// A node that takes over a removed node's ID is not credited with the entries that the removed node had stored.
+func TestReusedIDInheritsNoAcks(t *testing.T) { simulate(t, testReusedIDInheritsNoAcks) }
+func testReusedIDInheritsNoAcks(t *testing.T) {
+	nodes := trio(t)
+	leader := nodes[0]
+	const far = 1 << 40 // stands for an index that the new node has yet to reach
+	leader.acks.Stored("n3", leader.CachedStatus().Term, far)
+	nodes[2].stop(t)
+	must(t, leader.Leave(background(t), "n3"))
+	fresh := newNode(t, "n3")
+	fresh.run(t, "n3")
+	addMember(t, leader, api.JoinRequest{ID: "n3", Raft: fresh.addr})
+
+	if got, err := leader.ReplicaAcks(far); got != 0 || err != nil {
+		t.Errorf("ReplicaAcks = %d, %v; want 0", got, err)
+	}
+	for _, m := range leader.CachedStatus().Nodes {
+		if last := leader.lastIndex(); m.MatchIndex > last {
+			t.Errorf("%s has the match index %d, want at most %d", m.ID, m.MatchIndex, last)
+		}
+	}
 }

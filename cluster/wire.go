@@ -250,7 +250,7 @@ func (n *Node) wireMembership(changeMu task.Mutex) {
 	n.admin = &membership.Admin{
 		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Dir: n.dir, Book: n.book,
 		Disk: n.disk, Guard: n.quorumGuard, Leadership: n.leadership, Lifecycle: n.lifecycle, Peers: n.peers,
-		Proposer: n.proposer, Tokens: n.tokens, Transferer: n.transferer, ChangeMu: changeMu,
+		Proposer: n.proposer, Tokens: n.tokens, Transferer: n.transferer, Acks: n.acks, ChangeMu: changeMu,
 	}
 	n.admin.Init()
 	n.joiner = &membership.Joiner{

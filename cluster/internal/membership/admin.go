@@ -34,6 +34,7 @@ type Admin struct {
 	Trans   *transport.Transport
 	Dir     *datadir.Dir
 
+	Acks       Acks
 	Book       *datadir.AddressBook
 	Disk       *replica.DiskHealth
 	Guard      *QuorumGuard
@@ -189,6 +190,9 @@ func (m *Admin) addLearner(ctx context.Context, r admission) error {
 		if in && other.ID != member.ID && other.Raft == member.Raft {
 			return api.Refusef("address %s is in use by member %s", member.Raft, other.ID)
 		}
+	}
+	if at < 0 {
+		m.Acks.Forget(member.ID) // a removed node may have had this ID, and the new node lacks what that node stored
 	}
 	member.Learner = r.Learner
 	m.Book.Learn(member.ID, member.Raft)

@@ -10,6 +10,11 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
+// Acks tracks how much of the log each follower has stored. It is implemented by write.AckTracker.
+type Acks interface {
+	Forget(id string)
+}
+
 // FormerCluster is the cluster that a removed node has left.
 // It is implemented by leadership.FormerCluster.
 type FormerCluster interface {

@@ -64,6 +64,13 @@ func (a *AckTracker) Stored(id string, term, index uint64) {
 	}
 }
 
+// Forget drops a follower's acknowledgements. It must be called before another node takes over the follower's ID.
+func (a *AckTracker) Forget(id string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.last, id)
+}
+
 // reachedLocked removes and returns the waiters that are satisfied now that a follower's stored
 // index has advanced over the given range. Only waiters in that range can be affected.
 func (a *AckTracker) reachedLocked(from, to uint64) (reached []*ackWaiter) {
