@@ -51,7 +51,7 @@ func (a *applier) expireAfterCommands(last int64) {
 // expireByTime returns how many removals the log time since last adds to this entry. It is 0 unless the
 // previous entry has left expired data behind.
 func (a *applier) expireByTime(last int64) int {
-	if a.now == last || a.version() < feature.Fixes810 {
+	if a.now == last || a.version() < feature.PacedExpiry {
 		return 0
 	}
 	if due, ok := a.m.keys.NextDue(); !ok || due > last {

@@ -68,7 +68,7 @@ func TestExpiredKeysAreRemovedIncrementally(t *testing.T) {
 // A backlog shrinks with log time, however few the entries are, but no entry removes more than a bounded number.
 func TestBacklogShrinksWithTime(t *testing.T) {
 	const keys, idle, busy = 12_000, 512, 130
-	for _, version := range []uint64{feature.Fixes810 - 1, feature.Fixes810} {
+	for _, version := range []uint64{feature.PacedExpiry - 1, feature.PacedExpiry} {
 		r := rigAt(t, version)
 		var load entry.Proposal
 		for i := range keys {
@@ -90,7 +90,7 @@ func TestBacklogShrinksWithTime(t *testing.T) {
 			r.m = r.copy() // the number must survive a snapshot
 			r.now += step.pause
 			r.apply(repeat("DEL x", step.commands))
-			if waiting -= step.fixed; version >= feature.Fixes810 {
+			if waiting -= step.fixed; version >= feature.PacedExpiry {
 				waiting -= step.byTime
 			}
 			if got := r.m.Stats().Databases[0].Due; got != waiting {

@@ -397,7 +397,7 @@ func (d *decoder) batch(ps []Proposal) Batch {
 		flagIf(version >= feature.ScriptPublish, flagSubscribers) | flagIf(version >= feature.Capacity, flagCapacity) |
 		flagIf(version >= feature.Overlap, flagOverlaps) | flagIf(version >= feature.ColdValues, flagCold) |
 		flagIf(version >= feature.ReservedMemory, flagThaw|flagOverdrawn|flagDefinitions) |
-		flagIf(version >= feature.Fixes810, flagReceivers)
+		flagIf(version >= feature.ScriptReceivers, flagReceivers)
 	d.proposalFlags = baseProposalFlags | flagIf(version >= feature.Blocking, flagWaits|flagBlocked|flagCallers) |
 		flagIf(version >= feature.Forwarding, flagTicket) | flagIf(version >= feature.Chains, flagChain)
 	d.callerFlags = baseCallerFlags | flagIf(version >= feature.Dedup, flagUser) | flagIf(version >= feature.Origins, flagOrigin) |

@@ -28,7 +28,7 @@ type Batch struct {
 	// below feature.ScriptPublish.
 	Subscribers bool
 	// Receivers has the channels that the entry's scripts may publish to, sorted by hash; see ReceiversOf. It is not
-	// encoded below feature.Fixes810.
+	// encoded below feature.ScriptReceivers.
 	Receivers []Receivers
 	// Budget limits the cost of applying the entry.
 	Budget    Limits

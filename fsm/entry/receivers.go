@@ -21,7 +21,7 @@ type Receivers struct {
 const ReceiversSize = 8 + 2*binary.MaxVarintLen32
 
 // CountsReceivers reports whether the batch's version can record receivers.
-func (b *Batch) CountsReceivers() bool { return b.Version >= feature.Fixes810 }
+func (b *Batch) CountsReceivers() bool { return b.Version >= feature.ScriptReceivers }
 
 // SetReceivers records that names[i] has channel[i] receivers as a channel, and shard[i] as a shard channel.
 func (b *Batch) SetReceivers(names [][]byte, channel, shard []int) {

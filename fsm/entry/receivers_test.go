@@ -7,7 +7,7 @@ import (
 )
 
 func TestReceiversAreTheSameOnEveryReplica(t *testing.T) {
-	const now, before = feature.Fixes810, feature.Fixes810 - 1
+	const now, before = feature.ScriptReceivers, feature.ScriptReceivers - 1
 	for _, tt := range []struct {
 		version uint16
 		shard   bool

@@ -50,6 +50,8 @@ var changes = []struct {
 	{ColdValuesOff, "lifts the limits of data tiering once no node has it"},
 	{Chains, "speeds up pipelines with blocking commands that find data"},
 	{ReservedMemory, "refuses the writes and scripts that could get a node killed for its memory, and lets hashes with field TTLs go cold"},
+	{ScriptReceivers, "lets PUBLISH in a script count its receivers"},
+	{PacedExpiry, "removes many keys that expire together sooner"},
 	{Redis810, "enables the commands and corrections of Redis 8.10"},
 }
 

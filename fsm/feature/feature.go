@@ -200,6 +200,12 @@ const Chains = 15
 // outside the keyspace, and for the values that it may bring back from disk.
 const ReservedMemory = 15
 
+// Other changes in version 15.
+const (
+	ScriptReceivers = 15 // an entry records the receivers of its scripts' PUBLISH
+	PacedExpiry     = 15 // an entry removes expired keys in proportion to the log time since the previous one
+)
+
 // Redis 8.10's behavior in version 15.
 const (
 	Redis810  = 15 // the core commands and options that Redis 8.10 adds
