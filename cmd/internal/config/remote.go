@@ -2,6 +2,8 @@ package config
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -120,7 +122,11 @@ func (c *Config) defaultPassword(src *resolver, flags []*kong.Flag) (Secret, err
 		if d.Args[0] != "default" {
 			continue
 		}
-		password = "" // the definition overrides requirepass
+		// The definition overrides requirepass. After CONFIG REWRITE, it holds the hash of requirepass.
+		password = ""
+		if slices.Contains(d.Args[1:], fmt.Sprintf("#%x", sha256.Sum256([]byte(c.RequirePass)))) {
+			password = c.RequirePass
+		}
 		for _, rule := range d.Args[1:] {
 			if text, ok := strings.CutPrefix(rule, ">"); ok {
 				password = Secret(text)
