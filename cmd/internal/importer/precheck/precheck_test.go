@@ -75,6 +75,11 @@ func TestFindings(t *testing.T) {
 		`"big" in database 0`, "hash fields have TTLs", "NOSCRIPT", "SET repl-backlog-size", "'slave ", "Sentinels are monitoring", "outside the sample", "!No blockers")
 }
 
+func TestFilesOfTheServerAreNotSuggested(t *testing.T) {
+	s := realredis.Redis74.Listen(t, "--maxclients", "99", "--pidfile", t.TempDir()+"/redis.pid", "--logfile", "/dev/stdout")
+	check(t, at(s), 0, "--maxclients='99'", "!--pidfile", "!--logfile")
+}
+
 func TestSettingsThatSaveMemory(t *testing.T) {
 	s := realredis.Redis74.Listen(t)
 	check(t, at(s), 0, "!more memory")

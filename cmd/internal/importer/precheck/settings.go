@@ -82,6 +82,8 @@ func (n *node) flags() (lines string) {
 			continue
 		case name == "log-format" || name == "protected-mode" || name == "enable-debug-command": // should not be copied blindly
 			continue
+		case name == "logfile" || name == "pidfile": // the server still uses these files during the import
+			continue
 		case strings.HasPrefix(name, "unixsocket"): // has its own note
 			continue
 		case name == "repl-backlog-size": // not used for replication between RaftKV nodes
