@@ -51,7 +51,8 @@ func (s *Server) WatchSubscriptions(w api.SubscriptionWatcher) (stop func()) {
 	return s.shared.WatchSubscriptions(w)
 }
 
-// MessageQueueLimit returns the bytes that the subscriptions of one queue of messages share.
+// MessageQueueLimit returns the size limit of a queue of pub/sub messages, in bytes. All subscriptions in the queue
+// share that limit.
 func (s *Server) MessageQueueLimit() int { return s.shared.MessageQueueLimit() }
 
 // ReportGap disconnects the subscribers that have missed published messages.
@@ -60,7 +61,8 @@ func (s *Server) ReportGap(gap api.Gap) { s.shared.ReportGap(gap) }
 // ReportRestore disconnects the subscribers that have missed keyspace notifications because of a snapshot.
 func (s *Server) ReportRestore() { s.shared.ReportRestore() }
 
-// SetDiskStuck disconnects all clients and refuses commands on the data, or ends that; see [session.Shared.SetDiskStuck].
+// SetDiskStuck records whether the disk is stuck. When it becomes stuck, the server disconnects all clients, and
+// refuses data commands until it recovers; see [session.Shared.SetDiskStuck].
 func (s *Server) SetDiskStuck(stuck bool) { s.shared.SetDiskStuck(stuck) }
 
 // Authenticate tries each login in turn and returns the name of the first user that authenticates.
@@ -138,11 +140,12 @@ func (s *Server) Open() bool {
 // RequiresLogin reports whether the node's configuration gives the default user a password.
 func (s *Server) RequiresLogin() bool { return !s.shared.Users.OwnDefault().Open() }
 
-// CheckStanding returns the error that clients get if the node lacks its cluster's users, or if its group was removed or
-// replaced. Like a client's command, it first tries to confirm the users. A group that waits to be added passes.
+// CheckStanding returns the error that clients get if the node does not know its cluster's users, or if its group was
+// removed or replaced. If the users are unknown, it first tries to confirm them, as a client's command would. It
+// returns nil for a group that is waiting to be added to the cluster.
 func (s *Server) CheckStanding(ctx context.Context) error {
 	if s.shared.Users.Table().Standing() == users.Unknown {
-		_ = s.shared.Auth.Confirm(ctx) // the standing shows the result
+		_ = s.shared.Auth.Confirm(ctx) // after a failure, the standing remains Unknown
 	}
 	if t := s.shared.Users.Table(); t.Standing() == users.Unknown || t.Standing() == users.Retired {
 		return auth.StandingError(t)

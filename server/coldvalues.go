@@ -43,7 +43,8 @@ func (s *Server) serveColdSurveys() {
 
 func (s *Server) hasTiering() bool { return s.shared.Machine.TieringStats().Enabled }
 
-// manageColdValues does this node's part for system.ColdValues, until the server stops.
+// manageColdValues runs until the server stops. It turns system.ColdValues on if this node has tiering, and otherwise
+// tries to turn it off.
 func (s *Server) manageColdValues() {
 	wanted, needs, attempt := int64(0), uint64(feature.ColdValuesOff), s.disallowColdValues
 	if s.hasTiering() {
@@ -69,8 +70,8 @@ func (s *Server) manageColdValues() {
 	}
 }
 
-// allowColdValues proposes to turn the setting on for as long as it is off. It waits until there are keys, because a node
-// that had logged the setting earlier would no longer count as empty, and RAFT.JOIN could not add it.
+// allowColdValues keeps proposing to turn the setting on until it is on. It first waits until there are keys: a node
+// with the setting in its log no longer counts as empty, so RAFT.JOIN could not add it to a cluster.
 func (s *Server) allowColdValues(isOff func() bool) {
 	const keysInterval, minBackoff, maxBackoff = 50 * time.Millisecond, 200 * time.Millisecond, 5 * time.Second
 	for s.shared.Machine.Bytes() == 0 && isOff() {
@@ -130,7 +131,9 @@ func (s *Server) groupNeedsColdValues(ctx context.Context) bool {
 	if s.hasTiering() || s.shared.Machine.Version() < feature.ColdValuesOff || s.memberNeedsColdValues(ctx) {
 		return true
 	}
-	_, err := s.shared.Replicator.ReadBarrier(ctx) // it confirms the list of members, but would wake an idle cluster if it came first
+	// The barrier confirms that the list of members is current. It comes after a first survey because it wakes an idle
+	// cluster, which is needless if some member has tiering.
+	_, err := s.shared.Replicator.ReadBarrier(ctx)
 	return err != nil || s.memberNeedsColdValues(ctx)
 }
 

@@ -18,7 +18,8 @@ import (
 // all nodes of the other groups.
 const routedPerClient = 16
 
-// newSpanner returns what runs the commands that span groups. From now on it answers the queries of other groups.
+// newSpanner returns the Runner for commands that span groups. In a node with groups, it also starts answering the
+// queries of other groups.
 func newSpanner(sh *session.Shared) *span.Runner {
 	r := &span.Runner{Machine: sh.Machine, Home: sh.Home, Tracking: sh.Tracking, Groups: sh.Groups, Aborted: sh.Aborted}
 	if sh.Groups != nil {
@@ -58,7 +59,8 @@ func (s *Server) admitRouted(nc net.Conn, replies io.Writer) listener.Client {
 	return nil
 }
 
-// drainTunnels lets the routers leave this node. Until they have, admitRouted tells them that their commands have not run.
+// drainTunnels asks the routers on other nodes to close their tunnels to this node, and waits for that. Meanwhile
+// admitRouted rejects new connections in a way that tells a router that its commands have not run.
 func (s *Server) drainTunnels(ctx context.Context) {
 	const timeout = time.Second // for a router that has stalled
 	ctx, cancel := context.WithTimeout(ctx, timeout)

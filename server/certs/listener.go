@@ -146,15 +146,15 @@ func (c *Conn) Write(b []byte) (int, error) {
 	if err := c.handshake(); err != nil {
 		return 0, err
 	}
-	if len(b) == 0 { // see TryWrite
+	if len(b) == 0 { // flush the bytes that TryWrite has left buffered
 		return c.raw.Write(nil)
 	}
 	return c.Conn.Write(b)
 }
 
-// TryWrite writes as much of b as the socket accepts without waiting, and reports whether all has been sent. If not, a
-// part of the n bytes may still be buffered, so the caller must next call Write, even if no bytes are left. Errors are
-// left for that call.
+// TryWrite writes as much of b as the socket accepts without waiting, and reports whether all of b has been sent. If
+// not, some of the n bytes may still be buffered. The caller must then call Write to flush them, even if n is len(b).
+// TryWrite returns no error; that Write reports it.
 func (c *Conn) TryWrite(b []byte) (n int, sent bool) {
 	if !c.HandshakeComplete() {
 		return 0, false

@@ -10,8 +10,9 @@ import (
 // maxRecord is the most plaintext in one TLS record.
 const maxRecord = 16 << 10
 
-// A recordConn is the socket underneath crypto/tls, which cannot continue after a partial write. While noWait is set, it
-// keeps the bytes that the socket does not accept, and sends them before those of the next Write.
+// A recordConn is the socket underneath crypto/tls. crypto/tls cannot continue after a partial write, so while noWait
+// is set, Write buffers the bytes that the socket does not accept and reports success. The next blocking Write sends
+// the buffered bytes first.
 type recordConn struct {
 	*rawconn.Conn
 	noWait atomic.Bool

@@ -395,8 +395,9 @@ func (s caller) commitUserChanges(edit func(t *users.Table) ([]system.UserChange
 	return nil
 }
 
-// userGrowth estimates the memory that changes add on every node. It omits what an operator may need on a full node:
-// disabling any user, and editing or creating short ones while there are few.
+// userGrowth estimates the memory that changes add on every node. Two kinds of change count as free, because an
+// operator may need them on a full node: disabling any user, and creating or editing a user with short rules while
+// there are few users.
 func userGrowth(t *users.Table, changes []system.UserChange) (bytes int64) {
 	const shortUser, fewUsers, parsedFactor = 1 << 10, 1000, 16
 	for _, c := range changes {

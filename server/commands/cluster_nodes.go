@@ -46,7 +46,8 @@ func clusterNodeCommands() []command {
 		"Returns 0 for a node of the cluster: nodes exchange no failure reports, because Raft elects the leader.", cmdClusterReports))
 	reports.Flags |= spec.Admin
 	shards := nondeterministic(sub("SHARDS", "", "7.0.0", "Describes each shard, with its slots and nodes.", cmdClusterShards))
-	count.Early, keys.Early, shards.Early = false, false, false // the keys and offsets include the earlier writes
+	// These replies must reflect the connection's earlier writes, so the commands cannot run ahead of them.
+	count.Early, keys.Early, shards.Early = false, false, false
 	return []command{
 		reports, count, keys,
 		nondeterministic(sub("LINKS", "", "7.0.0", "Returns no links: there is no Redis cluster bus, because the nodes use Raft.", cmdClusterLinks)),
@@ -97,9 +98,10 @@ func (v *shardView) nodeLine(n *nodeView, dropFailed bool) string {
 		n.name, n.host, n.port, bus, strings.Join(flags, ","), master, v.epoch, link, slots.String())
 }
 
-// waitsForFailedNodes reports whether the client is Lettuce 7 or later. Lettuce ignores the flag "fail", and keeps
-// a dead node's commands queued until they time out. If the node is flagged "noaddr", it sends them to the new master.
-// Earlier versions do not refresh their topology by default, so they would reject the node after its return.
+// waitsForFailedNodes reports whether the client is Lettuce 7 or later. Lettuce ignores the flag "fail", and keeps a
+// dead node's commands queued until they time out. If the node is flagged "noaddr", Lettuce sends them to the new
+// master. Earlier versions must not see "noaddr": by default they do not refresh their topology, so they would still
+// reject the node after it has returned.
 func (s caller) waitsForFailedNodes() bool {
 	name, version := s.Library()
 	major, _, _ := strings.Cut(version, ".")

@@ -15,7 +15,8 @@ import (
 var topicOffsets = api.NewTopic[struct{}, map[string]uint64]("cluster.offsets", api.GroupJSON{})
 
 const (
-	// The offsets of other groups are reused, so that many clients that load the topology cause few calls.
+	// The offsets of other groups are cached, so that many clients loading the topology cause few calls to those
+	// groups.
 	offsetsRefreshAge, offsetsMaxAge = time.Second, 10 * time.Second
 	// offsetsTimeout allows for a leader with an older binary, which waits up to 100 ms for its members.
 	offsetsTimeout = 200 * time.Millisecond

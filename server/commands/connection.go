@@ -304,7 +304,8 @@ var declReadonly = command{
 	run: cmdReadonly, Ordering: settingReadonly(true),
 }
 
-// settingReadonly is the Ordering of a command that sets READONLY. A change must not affect the earlier commands.
+// settingReadonly returns the Ordering of a command that turns READONLY on or off. If the command changes the mode, it
+// waits for the connection's earlier commands, which must run in the old mode.
 func settingReadonly(on bool) session.Ordering {
 	return session.Ordering{Early: true, Late: func(s *session.Session, _ [][]byte) bool { return s.Readonly() != on }}
 }

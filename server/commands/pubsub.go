@@ -77,8 +77,9 @@ func subscribe(k pubsub.Kind) handler {
 	}
 }
 
-// fitsSubscriptions reports whether every voter has the memory for new channels or patterns. The leader keeps a copy of
-// those of all members. A client's first few are bounded by maxclients.
+// fitsSubscriptions reports whether every voter has the memory for new channels or patterns. Any voter may become the
+// leader, which keeps a copy of all members' subscriptions. A client's first few short subscriptions always fit,
+// because maxclients already bounds their total.
 func (s caller) fitsSubscriptions(k pubsub.Kind, names [][]byte) bool {
 	const fewSubscriptions, fewBytes, minTableBytes = 4, 1 << 10, 1 << 20
 	bytes, added := s.shared.PubSub.Growth(k, names)

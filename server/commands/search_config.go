@@ -34,7 +34,8 @@ const (
 	searchUnstableFeatures = "search-enable-unstable-features"
 )
 
-// fixedSearchSettings holds the settings of Redis for which only one value describes RaftKV.
+// fixedSearchSettings holds the Redis search settings that are fixed in RaftKV, each with the value that matches
+// RaftKV's behavior.
 var fixedSearchSettings = map[string]string{
 	searchOnTimeout:        "fail", // a query never returns a partial result
 	searchForegroundLimit:  "0",    // no query runs on a thread that other clients need

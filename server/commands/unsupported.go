@@ -82,7 +82,8 @@ func unsupportedCommands() []command {
 	}
 }
 
-// migrateKeys locates the keys of a MIGRATE call. A password may look like the option KEYS.
+// migrateKeys locates the keys of a MIGRATE call. It skips the arguments of AUTH and AUTH2, because a password may be
+// the word KEYS.
 func migrateKeys(args [][]byte) (keys []spec.KeyPos) {
 	const flags, key, firstOption = spec.RW | spec.Access | spec.Delete, 3, 6
 	for i := firstOption; i < len(args); i++ {

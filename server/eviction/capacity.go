@@ -60,7 +60,8 @@ func (e *Evictor) Room() int64 {
 	return room
 }
 
-// Allowance is like Room, but at least the part of the capacity that a full node still has for state outside the keyspace.
+// Allowance returns the memory available for state outside the keyspace, such as subscriptions. It is the unused
+// capacity, but at least 1/32 of the in-memory capacity, so that a full node still has some.
 func (e *Evictor) Allowance() int64 {
 	const divisor = 32
 	l := e.limits()

@@ -3,9 +3,10 @@ package eviction
 // A full keyspace may still grow by 1/overdraftDivisor of the memory for data, and by at least minOverdraft bytes.
 const overdraftDivisor, minOverdraft = 16, 1 << 20
 
-// An overdraft follows the growth of a keyspace that exceeds its capacity. Writes such as XREADGROUP cause that growth, and
-// a queue needs them to drain. The excess alone is no reason to refuse them, because the capacity can fall: a member may
-// restart with a lower limit, or use more memory for scripts.
+// An overdraft tracks how much a keyspace has grown since it exceeded its capacity. A full node still accepts writes
+// such as XREADGROUP, which add data, because consumers need them to drain a queue. These writes are refused only if
+// both the excess over the capacity and the growth are too large. The excess alone is not enough, because the capacity
+// can fall without any write: a member may restart with a lower limit, or use more memory for scripts.
 type overdraft struct {
 	lowest int64  // the lowest size since the keyspace has exceeded its capacity, or 0
 	term   uint64 // in which lowest was recorded
@@ -19,8 +20,9 @@ type keyspaceLevel struct {
 	term           uint64
 }
 
-// exhausted returns Budget.Overdrawn for the next entry. Every change of leader allows further growth, so the growth is
-// limited to minOverdraft while a member is critically short of memory.
+// exhausted reports whether the overdraft is used up, which sets Budget.Overdrawn in the next entry. Each new term
+// measures the growth from the current size, so repeated elections allow more and more growth. While a member is
+// critically short of memory, a term therefore allows only minOverdraft.
 func (o *overdraft) exhausted(k keyspaceLevel) bool {
 	if k.size <= k.capacity {
 		*o = overdraft{}

@@ -8,13 +8,15 @@ import (
 )
 
 const (
-	// reportLag is how long it may take until a member's report reflects a write.
+	// reportLag is how long a write may take to show in a member's memory report.
 	reportLag = 2 * time.Second
-	// One entry gets 1/thawDivisor of the memory for cold values, because several may be in flight.
+	// One entry gets 1/thawDivisor of the memory that is left for thawed values, because several entries may be in
+	// flight.
 	thawDivisor = 4
 )
 
-// thawLimit returns Budget.Thaw for the next entry.
+// thawLimit returns Budget.Thaw for the next entry: the bytes of cold values that its writes may thaw, that is, bring
+// back into memory. 0 means no limit.
 func (e *Evictor) thawLimit(l api.MemoryLimits) int64 {
 	if l.Thaw == 0 {
 		return 0
@@ -29,14 +31,15 @@ func (e *Evictor) thawLimit(l api.MemoryLimits) int64 {
 	return left / thawDivisor
 }
 
-// recentThaws estimates what writes have brought back into memory since the members' reports. It assumes that the same
-// values are cold on them as on this node.
+// recentThaws estimates the bytes that writes have thawed since the members last reported their memory. It assumes that
+// the same values are cold on the other members as on this node.
 type recentThaws struct {
 	start             time.Time // of the current period, which lasts reportLag
 	previous, current int64     // the totals at the start of the last two periods
 }
 
-// update returns the recent part of a growing total.
+// update takes the total of the bytes thawed so far, and returns how much it has grown in the current and the previous
+// period.
 func (r *recentThaws) update(total int64, now time.Time) int64 {
 	switch age := now.Sub(r.start); {
 	case age >= 2*reportLag, total < r.current:

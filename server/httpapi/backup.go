@@ -86,8 +86,9 @@ func (s *Server) writeBackupError(w http.ResponseWriter, err error) {
 	}
 }
 
-// download is a writer whose client must accept every progressBytes within timeout, because a backup keeps old data in
-// memory. It sets no read deadline, because an expired read deadline would cancel the request.
+// A download writes a backup to a client, which must accept each progressBytes within timeout. A stalled client would
+// otherwise make the backup keep old data in memory indefinitely. A download sets no read deadline, because an expired
+// read deadline would cancel the request.
 type download struct {
 	w       http.ResponseWriter
 	timeout time.Duration

@@ -27,7 +27,8 @@ func (s *Server) commands(w http.ResponseWriter, r *http.Request) {
 			writeBodyError(w, err)
 			return
 		}
-		_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // its expiry would cancel the commands
+		// Clear the read deadline: if it expired, net/http would cancel the request, and with it the commands.
+		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 		ctx, cancel := context.WithTimeout(r.Context(), memberTimeout) // the command may be RAFT.JOIN
 		defer cancel()
 		request := upstash.Request{Request: r.WithContext(ctx), User: userOf(r), Level: level, Body: body}

@@ -49,7 +49,7 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 		unavailable(w, "not ready: the leader cannot commit: a majority of the voters stores none of its entries")
 		return
 	}
-	if s.Rebuilding != nil && s.Rebuilding(false) { // the barrier has ended the replay
+	if s.Rebuilding != nil && s.Rebuilding(false) { // false: after the barrier, no log entries remain to be replayed
 		unavailable(w, "not ready: this node is still rebuilding its search indexes")
 		return
 	}

@@ -116,7 +116,8 @@ func (c *limitedConn) Close() error {
 var errBusy = errors.New("too many large requests at once; nothing was done")
 
 const (
-	// maxSmallBody is the size up to which a body that fits does not queue behind those that wait for memory.
+	// A body of up to maxSmallBody bytes skips the queue of requests that wait for memory, if it fits in the budget
+	// now.
 	maxSmallBody = 1 << 20
 	// minDeadlineWait is the shortest wait for memory that restarts the request's timeouts.
 	minDeadlineWait = 100 * time.Millisecond
@@ -149,7 +150,7 @@ func (b *budgetedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// reserve sets the charge, and reports whether the node has the memory.
+// reserve resizes the body's reservation to bytes, and reports whether the node has the memory. It may wait.
 func (b *budgetedBody) reserve(bytes int64) bool {
 	if b.r == nil {
 		return b.reservation.Resize(bytes)

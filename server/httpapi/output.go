@@ -33,8 +33,10 @@ func queueOutput(r *http.Request) (drain func()) {
 	c.BeginResponse()
 	return func() {
 		if c.EndResponse() {
-			_ = c.SetReadDeadline(time.Time{}) // its expiry would cancel the connection's later requests
-			_ = c.Drain()                      // net/http's next write fails too
+			// Clear the read deadline while draining: if it expired, net/http would cancel the connection's later
+			// requests.
+			_ = c.SetReadDeadline(time.Time{})
+			_ = c.Drain() // after an error, net/http's next write fails too
 			_ = c.SetReadDeadline(time.Now().Add(readTimeout))
 		}
 	}

@@ -3,14 +3,17 @@ package memory
 import "time"
 
 const (
-	// maxLoadWait outlasts gracePeriod, after which clients and snapshots must give up their memory.
+	// maxLoadWait is how long Reserve waits for a transient shortage to end. It is longer than gracePeriod, after which
+	// clients and snapshots must give up their memory.
 	maxLoadWait = 3 * gracePeriod
-	// loadRetries is the number of further collections for memory of unknown origin, such as pooled buffers.
+	// loadRetries is how many more collections Reserve tries before it fails. They may free memory that Transient does
+	// not know of, such as pooled buffers.
 	loadRetries, loadRetryDelay = 3, 50 * time.Millisecond
 )
 
-// A LoadGuard reserves memory for snapshots and log entries. A node cannot refuse those, so they may take more than
-// anything else: the usable memory, and a third of the rest of the limit. All fields are required. It is safe for concurrent use.
+// A LoadGuard reserves memory for loading snapshots and log entries. A node cannot refuse that work, so it has a higher
+// limit than any other: all the usable memory, plus a third of the gap between that and the kernel's limit. All fields
+// are required. A LoadGuard is safe for concurrent use.
 type LoadGuard struct {
 	// Limit returns the limit that the kernel enforces, and the part of it that Go may use.
 	Limit    func() (total, usable int64)
@@ -36,7 +39,8 @@ func (g *LoadGuard) Crowded(n int64) bool {
 	return heap.Live+heap.Holes+heap.Runtime+backlogGrowth(backlog, size, usable)+n > usable/100*cachePercent || g.Spare() < n
 }
 
-// Holds reports whether a keyspace with the given footprint would by itself leave the node less than full.
+// Holds reports whether a keyspace with the given footprint stays below the threshold at which writes are rejected.
+// Apart from the keyspace, it counts only the backlog and the process's fixed overhead.
 func (g *LoadGuard) Holds(footprint int64) bool {
 	_, usable := g.Limit()
 	heap := g.Measure()
@@ -65,5 +69,5 @@ func (g *LoadGuard) Reserve(n int64) bool {
 	return true
 }
 
-// UsableFor returns the usable memory with which a node that has the given bytes in use is not yet full.
+// UsableFor returns the usable memory that a node needs to hold used bytes without being nearly full.
 func UsableFor(used int64) int64 { return (used + baseOverhead) / cachePercent * 100 }

@@ -143,7 +143,7 @@ type HeapWatcher struct {
 	clientsAtCycle            int64 // size of the client buffers at the last collection
 
 	unexplained int64 // see trackUnexplained
-	warned      bool  // the log says that memory is short
+	warned      bool  // the shortage of memory has been logged
 }
 
 type limits struct{ limit, usable int64 }
@@ -170,7 +170,7 @@ func (b *HeapWatcher) Status() Status {
 	return *b.status.Load()
 }
 
-// Limits returns Status().Cluster, with the room that the values have made which have gone cold since.
+// Limits returns Status().Cluster, with the capacity raised by the values that have gone cold since the last check.
 func (b *HeapWatcher) Limits() api.MemoryLimits {
 	s := b.status.Load()
 	if s.Cluster.Spill <= 0 || s.Own.Tier == nil {
@@ -180,8 +180,9 @@ func (b *HeapWatcher) Limits() api.MemoryLimits {
 	return s.withCold(cold)
 }
 
-// withCold returns s.Cluster for a time at which this node has the given bytes on disk. Writers can use up the room between
-// two checks, although the spilling keeps pace. The next check also expects the other voters to keep pace.
+// withCold returns s.Cluster, adjusted for this node now having cold bytes on disk. What it has spilled since the last
+// check is added to the capacity. Otherwise writers could exhaust the capacity between two checks, although spilling
+// keeps up with them. Like the next check, withCold assumes that the other voters spill as fast as this node.
 func (s *Status) withCold(cold int64) api.MemoryLimits {
 	l, tier := s.Cluster, s.Own.Tier
 	if tier != nil && l.Capacity > tier.Data && l.Thaw == 0 && !l.Critical {
@@ -308,7 +309,8 @@ func (b *HeapWatcher) measure() (fresh bool) {
 	if fresh {
 		b.dataAtCycle, b.clientsAtCycle, b.released = b.data, int64(b.holders.Clients), false
 		b.young, b.allocs = heap.Allocs-b.allocs, heap.Allocs
-		b.finishedAtCycle = b.finished // a request that has finished since the last sample may have counted as live
+		// Use the count from the last sample: the collection may have seen a request that finished later as still live.
+		b.finishedAtCycle = b.finished
 	}
 	if b.cfg.ReleasedRequests != nil {
 		b.finished = b.cfg.ReleasedRequests()
@@ -327,7 +329,9 @@ func (b *HeapWatcher) shouldCollect(now time.Time) bool {
 	case now.Before(b.nextCollect):
 		return false
 	case b.finished-b.finishedAtCycle > b.requestMemory()/4:
-		return true // requests that wait for the memory of finished ones allocate nothing, so the runtime would not collect
+		// Finished requests have left much garbage. Requests that wait for that memory allocate nothing, so the runtime
+		// would not start a collection by itself.
+		return true
 	case room > b.percent(marginPercent):
 		// What was allocated since may be garbage, or copies of pages that a snapshot retains.
 		return b.snapshotting && b.heap.Objects-b.heap.Live > room/2

@@ -50,8 +50,9 @@ func (b *HeapWatcher) reserved() int64 {
 	return backlogGrowth(h.Backlog, h.BacklogSize, b.cfg.Usable) + max(b.sample.Keys*h.AccessStatsPerKey-h.AccessStats, 0) + h.SearchPending
 }
 
-// backlogGrowth returns the memory to keep free for a backlog that has not reached its size. Any write fills it, even on
-// a full node. An oversized backlog counts only as it grows, so that it leaves room for data.
+// backlogGrowth returns the memory to keep free for a backlog that has not reached its configured size. Every write
+// adds to the backlog, even on a full node. At most a quarter of the usable memory is set aside in advance, so that an
+// oversized backlog leaves memory for data.
 func backlogGrowth(used, size, usable int64) int64 { return max(min(size, usable/4)-used, 0) }
 
 // dataMemory returns the largest footprint that the node can hold and load.

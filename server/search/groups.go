@@ -15,7 +15,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/shard/gather"
 )
 
-// callMargin is the time that another group gets beyond its own limits.
+// callMargin is added to the timeout of a call to another group, so that the group's own timeouts expire first.
 const callMargin = 10 * time.Second
 
 const (

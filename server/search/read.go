@@ -61,7 +61,8 @@ type job struct {
 // Read answers a call. The caller has run a read barrier, whose result is now. As in Machine.Read, the error may be
 // fsm.ErrTickNeeded.
 //
-// Queries that were refused memory run again one at a time, because they may have taken it from each other.
+// Concurrent queries can fail for lack of memory although each would fit alone. Read retries such queries one at a
+// time.
 func (e *Engine) Read(ctx context.Context, c Call, now int64) (Reply, error) {
 	const maxRetries, retryPause, maxQueueing = 3, 20 * time.Millisecond, 5 * time.Second
 	crowded := e.running.Add(1) > 1

@@ -14,7 +14,7 @@ const barrierRetryInterval = 100 * time.Millisecond
 // rebuilds tracks whether the indexes have caught up with the state that the node loaded last.
 type rebuilds struct {
 	loads   atomic.Uint64 // states loaded so far; the state at startup is the first
-	indexed atomic.Uint64 // the latest of those loads whose indexes have been current
+	indexed atomic.Uint64 // the number of the latest load whose indexes have caught up
 	wake    chan struct{}
 }
 
@@ -23,10 +23,12 @@ func (r *rebuilds) begin() {
 	notify(r.wake)
 }
 
-// Rebuilding reports whether the indexes have yet to catch up after a start or a snapshot, so that queries would wait
-// here although other nodes can answer them. A failed index does not count. Neither does a later build, because its
-// cause, such as FT.CREATE, usually reaches all nodes at once. If replaying is set, committed entries remain to be
-// applied, and may define the first index. Rebuilding never blocks, and requires TrackRebuilds.
+// Rebuilding reports whether the indexes have yet to catch up after a start or a snapshot. Queries would then wait on
+// this node, although other nodes can answer them. A failed index does not count. Neither does a build that starts
+// later, as after FT.CREATE, because all nodes usually run that build at the same time.
+//
+// The caller sets replaying if committed entries remain to be applied. Those may define an index, so the node then
+// counts as rebuilding even if it has none yet. Rebuilding never blocks, and requires TrackRebuilds.
 func (e *Engine) Rebuilding(replaying bool) bool {
 	return e.rebuilds.indexed.Load() != e.rebuilds.loads.Load() && (replaying || len(e.Machine.Catalog().List()) > 0)
 }
@@ -36,7 +38,8 @@ func (e *Engine) TrackRebuilds() {
 	e.Go(func() {
 		for {
 			load := e.rebuilds.loads.Load()
-			if !e.awaitBarrier(e.Stopping) || !e.awaitIndexes(e.Stopping) { // the log may define further indexes
+			// The barrier comes first, because the entries that remain to be applied may define more indexes.
+			if !e.awaitBarrier(e.Stopping) || !e.awaitIndexes(e.Stopping) {
 				return
 			}
 			e.rebuilds.indexed.Store(load)

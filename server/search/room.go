@@ -149,7 +149,7 @@ func (e *Engine) shed() {
 	}
 	for {
 		var victim *indexer
-		var total int64 // not e.Bytes, which includes a failed index while its last stride ends
+		var total int64 // e.Bytes would still count a failed index that is finishing its last batch of keys
 		for _, x := range e.table.Load().byName {
 			used := x.memory.used.Load()
 			if x.unusable() != nil || used == 0 {

@@ -74,8 +74,8 @@ type Engine struct {
 	walker     walker
 	workers    chan struct{} // a semaphore for background work, which leaves a core to Raft and the clients
 	estimating chan struct{} // a lock, because the samples of estimates are not counted as memory
-	running    atomic.Int64  // calls of Read
-	retrying   chan struct{} // a lock; see Read
+	running    atomic.Int64  // the number of Read calls in flight
+	retrying   chan struct{} // a lock, held by the Read that is retrying a query
 	files      graphFiles
 	cursors    *cursors
 	replayed   atomic.Bool // a read barrier has succeeded
@@ -131,8 +131,8 @@ func New(cfg Config) *Engine {
 	return e
 }
 
-// unload frees the indexes, whose memory the next state may need while it loads. It cannot take the gates, because their
-// holders may be waiting for that state.
+// unload frees the indexes before a snapshot is loaded, because loading may need their memory. It must not take the
+// indexers' gates: the holder of a gate may be waiting for the load to finish.
 func (e *Engine) unload() {
 	e.journal.loseAll()
 	e.rebuilds.begin()

@@ -148,7 +148,8 @@ func (d *Setting) FlagType() Type {
 // WhyNoEffect returns the reason why an Inert or Constant setting has no effect.
 func (d *Setting) WhyNoEffect() string { return cmp.Or(d.Why, whyInternal) }
 
-// MemoryWarning returns a warning if Redis saves memory with the given value of an Inert setting, or else "".
+// MemoryWarning returns a warning if value would make Redis use less memory, but has no effect here because the setting
+// is Inert. Otherwise it returns "".
 func (d *Setting) MemoryWarning(value string) string {
 	if !d.SavesMemory || value == "" || value == d.Default {
 		return ""

@@ -22,12 +22,14 @@ func (m *Monitor) ReadTimes() api.Histogram {
 	return m.reads.coarse
 }
 
-// WatchReads reports to setStuck, once a second until ctx is done, whether a read has reached api.StuckTimeout. hungRead
-// returns how long a read has been hanging, or 0. Unlike Monitor.Run, WatchReads never waits for Apply.
+// WatchReads calls setStuck once a second until ctx is done, with whether a read of a cold value has been hanging for
+// api.StuckTimeout. hungRead returns how long a read has been hanging, or 0. Unlike Monitor.Run, WatchReads never waits
+// for Apply.
 func WatchReads(ctx context.Context, hungRead func() time.Duration, setStuck func(bool)) {
 	for wasHung := false; sleep.For(ctx, checkInterval); {
 		hung := hungRead()
-		setStuck(wasHung && hung > api.StuckTimeout-checkInterval) // after a pause of the process, any read looks hung once
+		// Require two checks in a row: after the process was paused, any read in flight looks hung at the first check.
+		setStuck(wasHung && hung > api.StuckTimeout-checkInterval)
 		wasHung = hung > 0
 	}
 }

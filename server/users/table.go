@@ -137,7 +137,7 @@ func (t *Table) Record(name string) system.User {
 // Logged reports whether the replicated state has the named user, or its Tombstone.
 func (t *Table) Logged(name string) bool { return t.Record(name).Rules != "" }
 
-// NumLogged returns the number of users in the log.
+// NumLogged returns the number of user records in the replicated state.
 func (t *Table) NumLogged() int { return t.raw.Len() }
 
 // Account is a user at one revision.

@@ -18,9 +18,11 @@ const (
 	// MaxTailBytes limits the size of the unarchived entries. Beyond it the oldest are dropped, and
 	// this node can no longer continue the chain.
 	MaxTailBytes = 128 << 20
-	// Their data takes at most 1/memoryDivisor of the node's memory, and the rest is read back from the log.
+	// The entries kept in memory take at most 1/memoryDivisor of the node's memory. The data of further entries is read
+	// back from the Raft log.
 	memoryDivisor = 32
-	// If the items alone exceed that share, the oldest are dropped when the heap lacks reserveBytes.
+	// An item takes memory even without its data. If that overhead alone exceeds the share above, and the heap cannot
+	// spare reserveBytes, the oldest items are dropped.
 	reserveBytes = 1 << 20
 	// maxHeldBytes limits the entries without changes that wait for an entry with changes.
 	maxHeldBytes = 1 << 20
@@ -54,7 +56,8 @@ type Tail struct {
 	memory int            // the part of bytes that is in memory
 	held   int            // bytes appended since the last item with a due time
 	marks  []archive.Mark // of the entry being applied
-	lost   time.Time      // since when changes up to after may be unarchived, or zero
+	// lost is the time since which changes up to the point after may be unarchived, or zero if none was dropped.
+	lost time.Time
 	// owners holds the time at which a group got its first slots, by ID.
 	owners map[string]int64
 }
@@ -64,7 +67,7 @@ type Log func(index uint64) ([]byte, error)
 
 type item struct {
 	archive.Entry     // Data is nil if it was left in the log
-	size          int // including that data
+	size          int // in bytes, including Data even if it was left in the log
 	marks         []archive.Mark
 	// due is when the entry was applied. It is zero for an entry without changes, such as an audit or
 	// the first entry of a term, which is archived only with a later entry.
@@ -98,7 +101,8 @@ func NewTail(m *fsm.Machine) *Tail {
 	return t
 }
 
-// UseLog bounds t and its segments by the node's memory. It must be called before t is used.
+// UseLog limits t's memory and segment size to a share of nodeMemory. Data that does not fit is read back from log.
+// UseLog must be called before t is used.
 func (t *Tail) UseLog(log Log, nodeMemory int64) {
 	t.log, t.maxMemory = log, int(min(nodeMemory/memoryDivisor, MaxTailBytes))
 	t.segmentBytes = min(t.maxMemory/2, maxSegmentBytes)

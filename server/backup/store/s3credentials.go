@@ -48,10 +48,11 @@ func readProfile() (credentials.Value, error) {
 	name := cmp.Or(os.Getenv("AWS_PROFILE"), config.DefaultSharedConfigProfile)
 	raw, err := uring.Isolated(func() ([]byte, error) { return os.ReadFile(path) })
 	if err != nil {
-		return credentials.Value{}, fmt.Errorf("%w (%v)", errNoKeys, err) // must not match fs.ErrNotExist, like a missing object
+		// err is not wrapped: callers would take fs.ErrNotExist to mean that an object is missing.
+		return credentials.Value{}, fmt.Errorf("%w (%v)", errNoKeys, err)
 	}
 	keys, err := parseProfile(path, name, raw)
-	if err != nil || !keys.HasKeys() { // the parser's error could quote a key
+	if err != nil || !keys.HasKeys() { // err is not reported, because it could quote a secret key
 		return credentials.Value{}, fmt.Errorf("%w (%s has no valid profile %q with both keys)", errNoKeys, path, name)
 	}
 	return credentials.Value{

@@ -111,8 +111,8 @@ func (r *response) start(status int) {
 	r.started = true
 }
 
-// fail answers the whole request with an error, whose text must be the server's own. The statuses are those of the other
-// routes.
+// fail answers the whole request with an error. The error's code selects the HTTP status, as on the other routes, so e
+// must come from the server and not from a script.
 func (r *response) fail(e resp.Error) {
 	status := http.StatusBadRequest
 	switch code, _, _ := strings.Cut(strings.TrimPrefix(string(e), execAbortPrefix), " "); code {
@@ -142,8 +142,8 @@ func (r *response) failed(reply []byte) bool {
 	return len(reply) == 0 || reply[0] == '-'
 }
 
-// command answers a single command. A script may return any error after it has written, so its own errors all get the status
-// of a failed command.
+// command answers a single command. An error that a script returns always gets status 400. A script can write and then
+// return any code, such as TRYAGAIN, whose status would wrongly tell the client that nothing happened.
 func (r *response) command(reply []byte, scriptError bool) error {
 	if scriptError && len(reply) > 0 {
 		r.start(http.StatusBadRequest)

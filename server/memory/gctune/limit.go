@@ -41,7 +41,7 @@ type SoftLimiter struct {
 	log        *slog.Logger
 	enforced   atomic.Pointer[Limit] // see Enforced
 
-	yielding bool // the soft limit is lowered for other processes; belongs to Watch
+	yielding bool // the soft limit is lowered for other processes; only Watch's goroutine uses it
 
 	mu      sync.Mutex
 	current Limit // guarded by mu
@@ -79,7 +79,7 @@ func (l *SoftLimiter) Enforced() Limit {
 	return Limit{}
 }
 
-// CgroupFor returns the smallest limit of a cgroup that leaves the given usable memory.
+// CgroupFor returns the smallest cgroup memory limit that leaves the given usable memory.
 func CgroupFor(usable int64) int64 {
 	return (usable + cgroupReserve) / (cgroupReserveDivisor - 1) * cgroupReserveDivisor
 }

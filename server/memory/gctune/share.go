@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// A Share is what a cgroup or machine has for one of its processes, in bytes. It is zero if unknown.
+// A Share describes how much of a cgroup's or machine's memory is left for this process, in bytes. It is zero if
+// unknown.
 type Share struct {
 	Limit  int64
 	Others int64 // held by other processes, without the file cache
@@ -55,10 +56,11 @@ func (r *ShareReader) Read() (smallest Share) {
 	return smallest
 }
 
-// limitFiles also returns the files of the ancestors in cgroup v1, which may have other members.
+// limitFiles returns the files that hold the cgroup's memory limits. In cgroup v1 it adds those of the ancestors,
+// because other processes may use up an ancestor's limit.
 func (r *ShareReader) limitFiles() (files []string) {
 	if r.cgroup.membership == "" {
-		_, _ = r.cgroup.limit() // it finds the files
+		_, _ = r.cgroup.limit() // called only to fill in r.cgroup.files
 	}
 	for _, name := range r.cgroup.files {
 		files = append(files, name)
@@ -70,15 +72,17 @@ func (r *ShareReader) limitFiles() (files []string) {
 }
 
 const (
-	// Other processes count from minOthers bytes on. They may be growing, so they get up to growthRoom bytes more.
+	// Other processes are ignored while they hold less than minOthers bytes. Beyond that, up to growthRoom more bytes
+	// are left free for them, because they may be growing.
 	minOthers, growthRoom = 4 << 20, 64 << 20
-	// minYieldHeadroom is what the heap may still grow between two cycles.
+	// minYieldHeadroom is the least that a lowered soft limit lets the heap grow between two collections.
 	minYieldHeadroom = 8 << 20
 	yieldInterval    = 250 * time.Millisecond
 )
 
-// yield lowers the soft limit while other processes in the cgroup, such as our tools, need the memory that garbage would
-// take. The Limit stays, so the node accepts as much as before. yield returns when it should be called again.
+// yield lowers the runtime's soft limit while other processes in the cgroup, such as raftkv's subcommands, need memory
+// that this process would otherwise fill with garbage. The result of Limit does not change, so the node accepts as much
+// data as before. yield returns the time until it should be called again.
 func (l *SoftLimiter) yield() time.Duration {
 	limit := l.Limit()
 	soft := limit.Usable
@@ -98,7 +102,8 @@ func (l *SoftLimiter) yield() time.Duration {
 	if !l.yielding || Resident()+growthRoom < soft {
 		return limitInterval
 	}
-	if Resident() > soft+minYieldHeadroom { // the runtime collects only when the node allocates
+	// Collect now: the runtime collects only when the node allocates, so an idle node would keep its garbage.
+	if Resident() > soft+minYieldHeadroom {
 		Release()
 	}
 	return yieldInterval
@@ -109,7 +114,7 @@ func sumFields(text string, words ...string) (sum int64) {
 	for line := range strings.Lines(text) {
 		for _, word := range words {
 			if rest, ok := strings.CutPrefix(line, word); ok {
-				n, _ := strconv.ParseInt(strings.Trim(rest, " \t\nkB"), 10, 64) // 0 if the line has a longer word
+				n, _ := strconv.ParseInt(strings.Trim(rest, " \t\nkB"), 10, 64) // 0 if word is only a prefix
 				sum += n
 			}
 		}

@@ -115,7 +115,7 @@ func withoutPrefix(decl *spec.Command) *spec.Command {
 	return bare
 }
 
-// loggedName bounds a client's name, because a log entry outlives the client.
+// loggedName truncates a client's name for the slow log, whose entries stay in memory after the client has gone.
 func loggedName(name string) string {
 	const maxName = 4 << 10
 	if len(name) > maxName {

@@ -2,8 +2,8 @@ package cmdstats
 
 import "strings"
 
-// ScriptError counts an error whose text a script has chosen. If the text imitates a refusal, it is kept out of the totals
-// from which alerts and diagnoses derive.
+// ScriptError counts an error whose text a script has chosen. If the text imitates one of the server's own errors, such
+// as OOM, it counts as "other" in the totals, so that a script cannot trigger alerts or diagnoses.
 func (r *Recorder) ScriptError(text string) {
 	if DescribesServer(text) {
 		r.Stats.ErrorAsOther(text)

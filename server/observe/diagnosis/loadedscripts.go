@@ -5,7 +5,8 @@ import "fmt"
 // loadedScriptsNotice is the share of the limit from which the loaded scripts are reported.
 const loadedScriptsNotice = 0.5
 
-// checkLoadedScripts reports that SCRIPT LOAD nears its limit. All nodes have the same scripts, so the leader's report counts.
+// checkLoadedScripts adds a finding if the scripts from SCRIPT LOAD approach their size limit. All nodes have the same
+// scripts, so it checks only the leader's report.
 func (r *Report) checkLoadedScripts() {
 	for _, m := range r.reporting() {
 		size, limit := m.Node.Memory.LoadedScripts, m.Node.Memory.MaxLoadedScripts

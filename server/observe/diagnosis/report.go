@@ -135,7 +135,7 @@ type Node struct {
 	StuckVoters    []string `json:"stuck_voters,omitempty"`
 	// InstallFailed is set if the node has stored nothing since it failed to install a leader's snapshot.
 	InstallFailed bool `json:"snapshot_install_failed,omitempty"`
-	// DownVoters holds the limits that the voters which do not respond impose on the data.
+	// DownVoters lists the voters that do not respond, each with the size of the largest keyspace that it can load.
 	DownVoters []api.DownVoter `json:"down_voters,omitempty"`
 	// Links describes the node's connections to the other members, by their IDs.
 	Links map[string]Link `json:"links"`

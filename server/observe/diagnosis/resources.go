@@ -140,7 +140,8 @@ func (r *Report) checkMemory() {
 	r.add(f)
 }
 
-// checkDownVoters reports the voters that are down, if the data could outgrow them once they stop counting.
+// checkDownVoters warns of each voter that is down and might be unable to load the data when it returns. A down voter's
+// capacity limits writes only for a while, after which the data can outgrow it.
 func (r *Report) checkDownVoters(leader *Node) {
 	data := leader.Memory.Data
 	for _, v := range leader.DownVoters {

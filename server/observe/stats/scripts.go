@@ -21,7 +21,7 @@ type PartialScript struct {
 	Last    time.Time
 }
 
-// PartialScripts holds the latest such scripts. It is safe for concurrent use.
+// PartialScripts records the PartialScript values that ran most recently. It is safe for concurrent use.
 type PartialScripts struct {
 	mu     sync.Mutex
 	byName map[string]PartialScript // guarded by mu

@@ -87,7 +87,7 @@ type Row struct {
 	Key     string
 	// Distance is that of a KNN query.
 	Distance float64
-	// Explanation is that of the score, with FT.HYBRID's EXPLAINSCORE.
+	// Explanation explains the score. It is set only by FT.HYBRID with EXPLAINSCORE.
 	Explanation *index.Explanation
 }
 

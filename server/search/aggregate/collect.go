@@ -13,7 +13,7 @@ type collection struct {
 	fields []collectedField
 	all    bool // FIELDS *, which also takes what LOAD * adds
 	keys   []sortKey
-	// distinct keeps one of the rows that have the same fields: the first in the order of keys.
+	// distinct keeps only one of the rows that have equal fields: the one that sorts first by keys.
 	distinct      bool
 	offset, limit int
 }
@@ -22,14 +22,14 @@ type collection struct {
 type collectedField struct {
 	name   string
 	column int
-	json   bool // see column
+	json   bool // see column.json
 }
 
 // Collected is what a COLLECT reducer has gathered for one group.
 type Collected struct {
-	Entries []Entry // without sort keys, in the order of their rows
+	Entries []Entry // in the order of their rows, if there are no sort keys
 
-	positions map[string]int // in Entries, by the identity of Fields; only with DISTINCT
+	positions map[string]int // index in Entries, by appendIdentity of Fields; only with DISTINCT
 	worst     *Entry         // no entry that sorts after it can be returned; may be nil
 }
 
@@ -42,7 +42,8 @@ type Entry struct {
 	Key     string
 }
 
-// size includes the entry's identity, which is shorter than its fields, if c needs that.
+// size estimates the memory of an entry. With DISTINCT, it includes the entry's key in Collected.positions, which is no
+// larger than the entry's fields.
 func (c *collection) size(e *Entry) int {
 	const header, positionSize = 64, 64
 	n := header + e.Fields.Size()
@@ -52,7 +53,7 @@ func (c *collection) size(e *Entry) int {
 	return n + expr.ListValue(e.Rank).Size() + len(e.Key)
 }
 
-// add offers a row. It copies the fields only if the row may be returned.
+// add adds a row to the group's state s. It copies the fields only if the row can still be in the result.
 func (c *collection) add(x *execution, s *State, row *Row) {
 	var e Entry
 	if len(c.keys) > 0 {
@@ -180,7 +181,7 @@ func (c *collection) trim(x *execution, kept *Collected) {
 	kept.Entries = slices.Delete(kept.Entries, keep, len(kept.Entries))
 }
 
-// reindex prepares trimmed entries for further rows.
+// reindex rebuilds kept.worst and kept.positions after trim, so that more rows can be added.
 func (c *collection) reindex(x *execution, kept *Collected) {
 	if len(kept.Entries) > 0 {
 		kept.worst = new(kept.Entries[len(kept.Entries)-1]) // a copy, because DISTINCT replaces entries
@@ -192,8 +193,8 @@ func (c *collection) reindex(x *execution, kept *Collected) {
 	}
 }
 
-// compare is a total order. As in Redis, a row that lacks a key comes last, and ties are in the order of the last writes,
-// in either direction.
+// compare orders entries totally. As in Redis, a row that lacks a sort key comes last, and tied rows are in the order
+// in which their documents were last written. Both rules hold for ASC and for DESC.
 func (c *collection) compare(a, b *Entry) int {
 	for i, k := range c.keys {
 		if order := k.compare(&a.Rank[i], &b.Rank[i]); order != 0 {

@@ -27,7 +27,8 @@ type collectParser struct {
 	args *schema.Words
 }
 
-// compileCollection leaves the fields of FIELDS * to completeCollections.
+// compileCollection parses the arguments of one COLLECT. It does not expand FIELDS *; completeCollections does that
+// later.
 func (p *parser) compileCollection(args *schema.Words) *collection {
 	c := collectParser{p, new(collection), args}
 	if !args.Accept("FIELDS") {
@@ -148,8 +149,9 @@ func (c collectParser) parseRange() {
 	c.offset, c.limit = int(min(offset, math.MaxInt32)), int(min(limit, math.MaxInt32))
 }
 
-// completeCollections checks the COLLECT reducers of g, and expands FIELDS * to the given number of input columns. Later
-// columns were loaded only for reducers. As in Redis, FIELDS * includes them only after LOAD *.
+// completeCollections checks the COLLECT reducers of g, and expands FIELDS * to the first columns of the input, as many
+// as the argument columns says. The remaining columns were loaded only for reducers. As in Redis, FIELDS * includes
+// those only after LOAD *.
 func (p *parser) completeCollections(g *grouping, columns int) {
 	if !slices.ContainsFunc(g.reducers, func(r reducer) bool { return r.kind == collect }) {
 		return

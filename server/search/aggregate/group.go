@@ -144,7 +144,8 @@ func elements(v *expr.Value) []expr.Value {
 	return v.List
 }
 
-// trim frees what no merge can need. g accepts no rows afterwards.
+// trim frees the COLLECT entries beyond each reducer's limit, which no merge with other parts can bring into the
+// result. g accepts no rows afterwards.
 func (g *grouper) trim() {
 	for i, r := range g.reducers {
 		for n := 0; r.kind == collect && n < len(g.groups) && g.x.spend(rowWork); n++ {

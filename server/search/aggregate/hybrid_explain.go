@@ -17,7 +17,7 @@ type scoreExplainer struct {
 	vectorTitle string
 }
 
-// explanationBytes is at least what a scoreExplainer allocates for each row.
+// explanationBytes is an upper bound on what a scoreExplainer allocates for each row.
 const explanationBytes = 1536
 
 // A placement is the outcome of one search for a document.
@@ -44,7 +44,8 @@ func node(text string, children ...index.Explanation) index.Explanation {
 	return index.Explanation{Text: text, Children: children}
 }
 
-// explain returns the explanation of a combined score. text explains the score in the text search, if the document has one.
+// explain returns the explanation of a combined score. The argument text explains the document's score in the text
+// search, if it has one.
 func (e *scoreExplainer) explain(combined float64, places [2]placement, text *index.Explanation) *index.Explanation {
 	var terms []string
 	for i, p := range places {

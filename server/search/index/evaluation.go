@@ -82,7 +82,7 @@ func (e *evaluation) spend(work int) bool {
 	return e.err == nil
 }
 
-// The memory of a compiled clause, and of a term that a pattern matches.
+// Estimates of the memory of a compiled clause, and of each term that a pattern matches.
 const clauseBytes, expansionBytes = 256, 64
 
 // reserve accounts for memory, and reports whether to continue.

@@ -84,7 +84,7 @@ type shapeClause struct {
 func (e *evaluation) compileShape(n *query.Node) clause {
 	const testCost = 20
 	c := &shapeClause{Area: n.Area, field: e.ix.fields[n.Field].shapes, weight: n.Weight}
-	e.reserve(n.Area.Shape.TestBytes()) // after a failure, e.spend stops the preparation
+	e.reserve(n.Area.Shape.TestBytes()) // if this fails, e.spend makes NewTest stop early
 	c.test = shape.NewTest(n.Area.Relation, n.Area.Shape, e.spend)
 	c.candidates(func(uint32) bool {
 		c.size++

@@ -6,7 +6,7 @@ import (
 	"github.com/blevesearch/snowballstem"
 )
 
-// rewriting returns the Stemmer for a function on whole words.
+// rewriting adapts a function that stems a whole word to the Stemmer type.
 func rewriting(stem func(string) string) Stemmer {
 	return func(env *snowballstem.Env) bool {
 		env.SetCurrent(stem(env.Current()))
@@ -28,7 +28,7 @@ func syllables(s string) (n int) {
 	return n
 }
 
-// prefixClass tells which suffixes can go with the prefix that a word has lost.
+// A prefixClass is the kind of prefix that was removed from a word. It determines which suffixes may be removed.
 type prefixClass int
 
 const (
@@ -78,11 +78,11 @@ func (w *indonesianWord) cutDerivation() bool {
 		w.prefix <= perPrefix && !strings.HasSuffix(w.text, "si") && w.cutSuffix("i")
 }
 
-// outerPrefixes has longer prefixes before their own beginnings.
+// outerPrefixes is in matching order: a prefix comes before any shorter one that it starts with, as meng before men.
 var outerPrefixes = []struct {
 	text  string
 	class prefixClass
-	// absorbed is the first letter of the stem that the prefix replaces if a vowel follows.
+	// absorbed is the stem's first letter that the prefix has replaced. It is restored if a vowel follows the prefix.
 	absorbed string
 }{
 	{"meng", verbPrefix, ""}, {"meny", verbPrefix, "s"}, {"men", verbPrefix, ""}, {"mem", verbPrefix, "p"}, {"me", verbPrefix, ""},

@@ -5,8 +5,8 @@ import (
 	"unicode/utf8"
 )
 
-// tagalogPrefixes has longer prefixes before their own beginnings. Compound prefixes, such as nakikipag-, are sequences of
-// these.
+// tagalogPrefixes is in matching order: a prefix comes before any shorter one that it starts with, as mag before ma.
+// Compound prefixes, such as nakikipag-, are sequences of these.
 var tagalogPrefixes = strings.Fields(`pinaka napaka nakiki makiki pakiki ipinag pinag ipina maki naki paki maka naka
 	taga ipag mang nang pang pina mag nag pag ipa ika ma na pa ka`)
 
