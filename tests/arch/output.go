@@ -6,11 +6,12 @@ import (
 	"strings"
 )
 
-// unqueued lists what bypasses the queue of a node's log. A direct write can block, and an exit loses the queued lines.
+// unqueued lists the identifiers that bypass the queue of a node's logger. A direct write can block, and an exit loses
+// the queued lines.
 var unqueued = []string{"os.Stderr", "os.Stdout", "os.Exit", "fmt.Print", "fmt.Printf", "fmt.Println", "log.Fatal", "log.Fatalf", "debug.PrintStack"}
 
-// Output reports code of a node that bypasses its logger. Package faults is exempt, because it only rejects its settings
-// before the node starts.
+// Output reports node code that bypasses the logger. Package faults is exempt, because it prints and exits only to
+// reject invalid settings, before the node starts.
 func Output(t *Tree) []Violation {
 	var found []Violation
 	for _, f := range t.Files {

@@ -18,7 +18,8 @@ var (
 	wireBinary  = flag.String("binary", "", "with -only wire: a raftkv binary to test instead of building one")
 )
 
-// compareWire runs the comparison of connections at any size and pace, and returns how many runs failed.
+// compareWire runs the comparison of package wire, which varies the size and pace of a connection's traffic. It returns
+// how many runs failed.
 func compareWire(firstSeed uint64) (failed int, err error) {
 	o := wire.Options{Binary: cmp.Or(*wireBinary, os.Getenv(proc.BinaryEnv)), Targets: strings.Split(*wireTargets, ","), Out: os.Stdout}
 	for i := range *wireSeeds {

@@ -24,7 +24,8 @@ type generator struct {
 	thorough bool // compare all series after each command
 
 	rules, nan bool
-	// inOrder forbids late samples and TS.DEL. Only then can rules meet NaNs or a retention.
+	// inOrder forbids late samples and TS.DEL. Compaction rules are combined with NaNs or a retention only if it is
+	// set.
 	inOrder bool
 	// long fills several chunks, and exchanges swaps payloads and files. With either, the servers' chunks differ. So do the
 	// samples that retention leaves behind, which must then stay hidden.

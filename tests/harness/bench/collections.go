@@ -44,7 +44,8 @@ const (
 type memberLoad struct {
 	name   string
 	writes bool
-	// fits selects a working set that fits in memory, with uniform requests. Otherwise they are skewed over all keys.
+	// fits makes the requests uniform over a working set that fits in memory. Otherwise they follow a Zipf distribution
+	// over all keys.
 	fits bool
 }
 

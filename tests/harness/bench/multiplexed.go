@@ -22,7 +22,7 @@ const (
 type multiplexedLoad struct {
 	name    string
 	mix     load.Mix
-	without string // for a mix with PUBLISH, the name of the same mix without
+	without string // for a mix with PUBLISH, the name of the same mix without PUBLISH
 }
 
 const (

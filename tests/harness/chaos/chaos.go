@@ -103,7 +103,7 @@ type run struct {
 	tiered     tieringRun
 
 	refusedIntrusions atomic.Int64
-	scriptTurns       atomic.Int64 // of the slow script, or 0 if the run has none
+	scriptTurns       atomic.Int64 // loop iterations of the slow script, or 0 if the run has none
 	lowLimits         atomic.Bool  // the limits of workload.LowerLimits are in force
 	httpCommands      atomic.Bool  // the clients send some of their commands over HTTP
 	impaired          atomic.Bool  // permanent faults are in force

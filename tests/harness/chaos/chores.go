@@ -13,25 +13,26 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
-// These clients of Liveness take the nodes to places that ordinary requests do not reach.
+// This file has the background clients of Liveness. They make the nodes do what ordinary requests do not: run slow
+// scripts, take snapshots and write to cold values.
 
 const (
-	// slowScriptTime is well above the second after which a node reports an entry.
+	// slowScriptTime is well above one second, after which a node reports an entry as slow.
 	slowScriptTime = 1600 * time.Millisecond
 	// snapshotInterval leaves time for two snapshots in each step.
 	snapshotInterval = 4 * time.Second
-	// Each side appends to coldKeys values in turn, which leaves them time to go cold again.
+	// The client next to each node appends to coldKeys values in turn, which leaves each value time to go cold again.
 	coldKeys, coldValueSize, coldWriteInterval = 64, 2000, 500 * time.Millisecond
 )
 
-// slowScript loops only once for each ID, so a client may repeat it.
+// slowScript runs its loop only once for each ID in ARGV[1], so a client's retry does not stall the nodes again.
 const slowScript = `
 if redis.call('SET', KEYS[1], ARGV[1], 'GET') ~= ARGV[1] then
 	for i = 1, tonumber(ARGV[2]) do end
 end
 return 1`
 
-// enableSlowScript allows the slow script, and finds its number of turns on this machine.
+// enableSlowScript raises the step limit for the slow script, and calibrates its number of iterations on this machine.
 func (r *run) enableSlowScript() error {
 	if err := r.groups[0].Admin("CONFIG", "SET", "script-max-steps", int64(100e9)); err != nil {
 		return err
@@ -40,8 +41,8 @@ func (r *run) enableSlowScript() error {
 	return r.runSlowScript(r.places[0], r.envs[0].Tag, r.settle)
 }
 
-// runSlowScript runs a write script of about slowScriptTime. If that is much faster, as when the machine has become less
-// busy, it runs a longer one.
+// runSlowScript runs a write script that takes about slowScriptTime. If the script finishes much sooner, as when the
+// machine has become less busy, runSlowScript runs it again with more iterations.
 func (r *run) runSlowScript(place workload.Place, tag string, limit time.Duration) error {
 	s := workload.NewSession(r.rec, place, workload.Forwarded)
 	defer s.Close()
@@ -79,7 +80,8 @@ func takeSnapshots(ctx context.Context, n *fleet.Node) {
 	}
 }
 
-// writeColdKeys never reads, because a stalled read would keep it from writing. Its first round creates the keys.
+// writeColdKeys appends to n's cold keys in turn until ctx is done. Its first round creates the keys. It never reads,
+// because a stalled read would keep it from writing.
 func (r *run) writeColdKeys(ctx context.Context, n *fleet.Node, tag string) {
 	s := workload.NewSession(r.rec, r.places[n.Index], workload.Forwarded)
 	defer s.Close()

@@ -224,8 +224,9 @@ func (c *combined) awaitAborts() {
 	}
 }
 
-// releaseRuns reports whether a workload can run before the upgrade. Until the policy changes to volatile-lrm, a cache
-// may evict any key with a TTL.
+// releaseRuns reports whether a workload can run on the released binary, before the upgrade. With eviction, workloads
+// whose keys expire cannot: until the policy changes to volatile-lrm after the upgrade, any key with a TTL may be
+// evicted.
 func (c *combined) releaseRuns(w check.Workload) bool {
 	return !c.Eviction || !expires(string(w)+":")
 }

@@ -16,12 +16,12 @@ import (
 const (
 	// stableTime is how long a term must last to show that elections have ended.
 	stableTime = 10 * time.Second
-	// termPollInterval is the resolution of the times of elections.
+	// termPollInterval is how often the nodes are asked for their terms.
 	termPollInterval = 500 * time.Millisecond
 )
 
-// awaitStableTerm waits until the highest term of some nodes has lasted for stableTime. It returns an error if a term
-// begins after limit.
+// awaitStableTerm waits until the highest term among nodes has lasted for stableTime. It returns an error if a new term
+// begins later than limit after the call.
 func awaitStableTerm(ctx context.Context, nodes []*fleet.Node, limit time.Duration) error {
 	var term int64
 	var terms []string

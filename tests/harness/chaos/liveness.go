@@ -24,7 +24,7 @@ var LivenessWorkloads = []check.Workload{check.Register, check.Counter, check.Ap
 const (
 	// permanentTime is how long service must continue under permanent faults. An outage in progress extends it.
 	permanentTime = 8 * time.Second
-	// adaptTime is how long the voters can measure their distances before the next change.
+	// adaptTime is the time that the voters get to measure their new round trips before leadership is transferred.
 	adaptTime = 3 * time.Second
 )
 
@@ -103,7 +103,7 @@ func (r *run) permanentStep(ctx context.Context, planner *nemesis.Planner, seed 
 	return planned && r.awaitService(nemesis.Step{Kinds: []string{describe(all)}, Hold: permanentTime})
 }
 
-// planTrials reports whether each trial has got a plan.
+// planTrials draws a plan for each trial, and reports whether it succeeded.
 func (r *run) planTrials(planner *nemesis.Planner, trials []*trial) bool {
 	for i, t := range trials {
 		if err := proc.Poll(r.outageLimit(), func() (err error) {
@@ -186,7 +186,8 @@ func (t *trial) begin(f *nemesis.Fault) {
 	t.locked(func() { t.run.faults[f.Kind]++ })
 }
 
-// checkMajority returns the majority's longest outage during a slow script, the elections and a transfer.
+// checkMajority checks that the majority keeps serving while a slow script runs, elections end and leadership is
+// transferred. It returns the majority's longest outage.
 func (t *trial) checkMajority(ctx context.Context, p *probes) (longest time.Duration, err error) {
 	limit, elections := t.outageLimit(), make(chan error, 1)
 	go func() {
@@ -207,8 +208,9 @@ func (t *trial) checkMajority(ctx context.Context, p *probes) (longest time.Dura
 	return longest, errors.Join(err, unstable)
 }
 
-// watchSlowScript runs the slow script, if the run has one, and returns the probes' error. The script's time is no
-// outage. A busy machine needs more than slowScriptTime, which the member without faults then reports.
+// watchSlowScript runs the slow script, if the run has one, and returns the probes' error. The script's running time is
+// subtracted from outages. On a busy machine that time exceeds slowScriptTime, so it is polled from the member that has
+// no faults.
 func (t *trial) watchSlowScript(ctx context.Context, p *probes) error {
 	limit, spared := t.outageLimit(), t.plan.Spared()
 	if t.scriptTurns.Load() > 0 {
@@ -227,7 +229,8 @@ func (t *trial) watchSlowScript(ctx context.Context, p *probes) error {
 	return err
 }
 
-// faultless returns the members of the majority that have no fault and no faulty link that the others lack.
+// faultless returns the members of the majority that have no permanent fault, and are not among the Peers of a fault
+// that affects only some of a node's links.
 func (t *trial) faultless() []*fleet.Node {
 	return slices.DeleteFunc(slices.Clone(t.plan.Majority), func(n *fleet.Node) bool {
 		return slices.ContainsFunc(t.plan.Hits, func(h nemesis.Hit) bool { return h.Node == n && h.Permanent }) ||
@@ -235,7 +238,8 @@ func (t *trial) faultless() []*fleet.Node {
 	})
 }
 
-// checkTransfer transfers leadership to one of the targets, if one of the healthy nodes leads and another is a target.
+// checkTransfer transfers leadership to a random target other than the leader. It does nothing if there is no such
+// target, or if the leader is not among the healthy nodes.
 func (t *trial) checkTransfer(ctx context.Context, healthy, targets []*fleet.Node) {
 	draw, leader := t.rnd.Uint(), t.env.Fleet.AwaitLeader(t.outageLimit())
 	targets = slices.DeleteFunc(slices.Clone(targets), func(n *fleet.Node) bool { return n == leader })

@@ -11,7 +11,8 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/volume"
 )
 
-// Places holds the places at which the nodes have waited for a file. A value is true if a stall has blocked a call there.
+// Places holds each volume.Place at which a node has made a file system call. A value is true if a stall has blocked a
+// call there.
 type Places map[volume.Place]bool
 
 func (r *run) usedPlaces() Places {

@@ -98,7 +98,7 @@ func (p *probes) restart() {
 	}
 }
 
-// excuse sets the time that does not count in the outages that end from now on.
+// excuse makes the probes subtract d from each outage that ends from now on.
 func (p *probes) excuse(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -46,8 +46,8 @@ func (o *Outcome) Met() bool {
 	return o.Broken == nil && o.Recovered && o.Errors == 0 && o.Pause <= goalPause && o.Lost == 0
 }
 
-// median returns the outcome with the median pause. So that no failure is hidden, it has the most
-// lost and duplicated writes of any outcome, and is broken if any is.
+// median returns the outcome with the median pause. So that no failure is hidden, the result has the highest counts of
+// lost and duplicated writes among all outcomes, and is broken if any outcome is.
 func median(outcomes []*Outcome) *Outcome {
 	slices.SortFunc(outcomes, func(a, b *Outcome) int { return cmp.Compare(a.Pause, b.Pause) })
 	m := *outcomes[len(outcomes)/2]

@@ -102,7 +102,7 @@ func (l *ledger) outstanding() (n int) {
 	return n
 }
 
-// rows evaluates the reports.
+// rows returns a row of results for each kind of lock and task.
 func (l *ledger) rows(sys *System, mode Mode) (rows LockTable) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -127,7 +127,8 @@ func (r *lockRun) failOver(fault Fault) error {
 	}
 	// A plain client has one address, and cannot resume while that node is down.
 	mobile := slices.DeleteFunc(slices.Clone(r.programs), func(p lockProgram) bool { return p.Mode == Single })
-	_ = r.awaitLocks(mobile, lockWatch) // prepare insists on progress once the fault is healed
+	// A timeout is no failure here: the next prepare requires progress once the fault is healed.
+	_ = r.awaitLocks(mobile, lockWatch)
 	r.note("heal")
 	if fault == Kill {
 		return r.restart(r.host)

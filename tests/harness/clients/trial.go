@@ -105,8 +105,9 @@ func (t Trial) Run() (outcomes map[Pair]*Outcome, err error) {
 	return outcomes, err
 }
 
-// Repeat does the trial several times, and returns each client's median outcome. Many libraries poll
-// the topology, so the rounds spread their faults over the longest usual period.
+// Repeat runs the trial several times, and returns each client's median outcome. Many libraries poll the topology, so
+// their pause depends on when in the polling period the fault occurs. The rounds therefore spread their faults evenly
+// over the longest usual period.
 func (t Trial) Repeat(rounds int) (map[Pair]*Outcome, error) {
 	const period = 5 * time.Second
 	all := map[Pair][]*Outcome{}

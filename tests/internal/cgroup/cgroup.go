@@ -115,9 +115,9 @@ func (h hierarchy) parent(membership string) (dir string, files controllerFiles,
 	return dir, v2, h.enableMemory(dir)
 }
 
-// enableMemory gives the children of a v2 cgroup the memory controller. Except at the root, the kernel refuses that while
-// the cgroup has processes of its own, such as this one, go test and make. They move to a leaf and stay there, still under
-// the cgroup's limits. Several processes may do this at once.
+// enableMemory gives the children of a v2 cgroup the memory controller. Except at the root, the kernel refuses that
+// while the cgroup has processes of its own, such as this one, go test and make. enableMemory therefore moves those
+// processes to a child cgroup, where they stay, still under the parent's limits. Several processes may call it at once.
 func (h hierarchy) enableMemory(dir string) error {
 	const maxAttempts = 100 // a process may fork before it is moved
 	available, err := os.ReadFile(filepath.Join(dir, "cgroup.controllers"))

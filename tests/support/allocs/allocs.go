@@ -1,8 +1,9 @@
-// Package allocs audits the memory of commands. It amplifies ordinary calls and their data, and fails a test if a call's
-// peak exceeds its input and its reservation by more than a small factor. It has no case for any command.
+// Package allocs audits the memory that commands use. It amplifies ordinary calls and their data; see package amplify.
+// It fails a test if a call's peak memory exceeds the size of its input plus the memory that it reserved by more than a
+// small factor. It has no special case for any command.
 //
-// Most amplified calls are cheap or invalid. The audit therefore runs them all at a small size, and then only the greediest
-// ones at growing sizes. It measures the whole process, in which nothing else may run.
+// Most amplified calls are cheap or invalid. The audit therefore runs them all at a small size, and then runs only
+// those that allocate the most at growing sizes. It measures the whole process, in which nothing else may run.
 package allocs
 
 import (
@@ -19,11 +20,13 @@ import (
 	"github.com/raftkv/raftkv/tests/support/gen/amplify"
 )
 
-// A call may take inputFactor times its input, which is what the limit on requests keeps free, reservedFactor times its
-// reservation, and slack for the work and the reply that need no reservation.
+// A call may use the sum of three amounts: inputFactor times its input, which the server's limit on requests keeps
+// free; reservedFactor times the memory that it reserved; and slack, for small work and replies that need no
+// reservation.
 const inputFactor, reservedFactor, slack = 4, 2, 3 << 20
 
-// With little memory a call must be refused before it allocates. With more, its reservation must be large enough.
+// The free memory of a trial. With littleFree, a large call must be refused before it allocates. With muchFree, the
+// call may run, and its reservation must cover what it allocates.
 const littleFree, muchFree = 2 << 20, 48 << 20
 
 const (
@@ -39,7 +42,7 @@ var sizes = []int{16_000, 60_000, 250_000, 1_000_000}
 type Server interface {
 	// Serve returns when it has closed the connection.
 	Serve(net.Conn)
-	// Limit waits for background work, and then leaves the following commands the given memory.
+	// Limit waits for background work to finish, and then limits the following commands to free bytes of memory.
 	Limit(free int64)
 	// Reserved returns the memory that commands have asked for since Limit.
 	Reserved() int64
@@ -51,8 +54,8 @@ type Server interface {
 type Audit struct {
 	Start func(*testing.T) Server // the server must stop when the test ends
 	Rand  *rand.Rand
-	// Screened limits the amplifications that are tried for each shape of a sample's data. Grown is how many of a sample's
-	// trials run at large sizes.
+	// Screened is the most amplifications that are tried at a small size for each shape of a sample's data. Grown is
+	// the most trials of a sample that then run at large sizes.
 	Screened, Grown int
 }
 
@@ -90,7 +93,8 @@ type usage struct {
 
 func (u usage) excess() int64 { return u.taken - inputFactor*u.input - reservedFactor*u.reserved }
 
-// screen returns the trials that allocate the most at a small size. They differ in their data or in their kind.
+// screen returns the trials that allocate the most at a small size. It keeps at most one trial for each combination of
+// data shape and kind of amplification.
 func (r *run) screen() (trials []trial) {
 	type scored struct {
 		trial
@@ -121,7 +125,7 @@ func (r *run) screen() (trials []trial) {
 	return trials
 }
 
-// mayExceed reports whether an excess that grows in proportion would be too much at the largest size.
+// mayExceed reports whether the excess measured at size would be above slack at the largest size, if it grew linearly.
 func mayExceed(excess int64, size int) bool { return excess*int64(slices.Max(sizes)/size) > slack }
 
 // shapes returns the unchanged call with its own data, and with the largest data of each shape: many keys, many writes to
@@ -168,8 +172,8 @@ func (r *run) shapes() []trial {
 	return shapes
 }
 
-// grow runs a trial at growing sizes, and measures its peak where it has allocated the most. It reports whether the trial
-// has passed.
+// grow runs a trial at growing sizes, and then measures its peak memory at the size with the largest excess. It reports
+// whether the trial has passed.
 func (r *run) grow(t trial) bool {
 	var worst usage
 	for _, size := range sizes {
@@ -193,7 +197,7 @@ func (r *run) grow(t trial) bool {
 	return u.excess() <= slack
 }
 
-// measure runs a trial once. A command that may change the server itself gets a new one.
+// measure runs a trial once. An admin command may reconfigure the server, so it runs on a new server.
 func (r *run) measure(t trial, size int, meter func(func()) int64) (u usage) {
 	if r.sample.Command.Flags&spec.Admin == 0 {
 		return r.measureHere(t, size, meter)
@@ -217,10 +221,12 @@ func (r *run) measureHere(t trial, size int, meter func(func()) int64) (u usage)
 		r.server.Serve(c)
 		u.reply = string(c.reply)
 	})
-	// What the keyspace gains is reserved too: it is checked against the capacity.
+	// The keyspace's growth counts as reserved, because the server checks it against the capacity.
 	u.size, u.input, u.reserved = size, input, min(r.server.Reserved()+max(r.server.Data()-before, 0), t.free)
 	if r.sample.Command.Kind == spec.Write && slices.ContainsFunc(t.data, func(w write) bool { return w.call.Kind == amplify.Count }) {
-		u.reserved += before // a capacity counts from the start, but its pages are allocated when they are first written
+		// A value created with a large capacity counts in full from the start, but allocates its pages only when they
+		// are first written. This call may be that write.
+		u.reserved += before
 	}
 	return u
 }

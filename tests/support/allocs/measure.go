@@ -25,8 +25,8 @@ func allocated(f func()) int64 {
 	return int64(after.TotalAlloc-before.TotalAlloc) + max(int64(after.StackInuse)-int64(before.StackInuse), 0)
 }
 
-// peak returns how far the live heap and the stacks have grown at most while f ran. It collects garbage at even steps of total,
-// which is what f allocates. A busy machine can only make the result lower.
+// peak returns the largest growth of the live heap and the stacks while f runs. total is what f allocates in all; peak
+// uses it to space its collections evenly over the run. A busy machine can only make the result lower.
 func peak(f func(), total int64) (bytes int64) {
 	const steps, minPercent = 16, 10
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}

@@ -116,8 +116,8 @@ func (c *collector) addCorpus() error {
 	return nil
 }
 
-// addSession adds a sequence of calls. The setup of each is the first writes before it. With related, a write counts only
-// if the call mentions its key.
+// addSession adds samples from a sequence of calls. A sample's setup is the first few writes among the calls before it.
+// If related is set, the setup has only the writes whose key the call mentions.
 func (c *collector) addSession(calls [][]string, related bool) {
 	const maxSetup = 5
 	for i, args := range calls {
@@ -181,7 +181,7 @@ func appendRequired(words []string, args []spec.Argument) []string {
 // symbol matches an option, the name of a function, or a character that may have a meaning in a grammar.
 var symbol = regexp.MustCompile(`^[A-Z_]{2,}$|[a-z_]{3,}\(|\.\.|[!-,/;-@\[\\^{|~]`)
 
-// isNew notes the symbols of s, and reports whether its command has not had one of them before.
+// isNew records the symbols of s, and reports whether any of them is new for its command.
 func (c *collector) isNew(s *Sample) bool {
 	before, name := len(c.seen), s.Command.FullName()
 	c.seen[[2]string{name}] = true

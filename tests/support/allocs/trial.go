@@ -23,7 +23,8 @@ type trial struct {
 // A write creates data for a trial.
 type write struct {
 	call amplify.Call
-	// numbered, unless it is 0, repeats the whole call, with a different number after this argument.
+	// numbered, unless it is 0, is the index of an argument. The whole call is then repeated, each time with a
+	// different number appended to that argument.
 	numbered int
 }
 

@@ -32,7 +32,7 @@ func (g Generator) With(args []string, options ...string) []string {
 	return args
 }
 
-// Some appends one to seven results of one to args.
+// Some calls the function one between 1 and 7 times, and appends the results to args.
 func (g Generator) Some(args []string, one func() string) []string {
 	for range 1 + g.IntN(4)*g.IntN(3) {
 		args = append(args, one())

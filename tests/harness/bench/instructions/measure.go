@@ -138,8 +138,9 @@ func (d *driver) measureIdle(ctx context.Context) error {
 	return nil
 }
 
-// postponeSnapshot takes a snapshot before a sample of small writes, and discards its instructions. On a slow machine,
-// a few such samples take long enough to apply that the next snapshot becomes due.
+// postponeSnapshot takes a snapshot before a sample of small writes, so that no automatic snapshot falls into the
+// sample. On a slow machine, a few such samples take long enough for one to become due. The instructions of the forced
+// snapshot are not counted.
 func (d *driver) postponeSnapshot(ctx context.Context, w workload) error {
 	if w.size != valueSize {
 		return nil

@@ -88,8 +88,9 @@ func measureRecordedCommit(ctx context.Context, file, profiles string, pending [
 // A meter returns the counts of some workloads for one binary.
 type meter func([]workload) ([]count, error)
 
-// check compares the current binary with the table. Another CPU takes other paths through Go's runtime, so for a count
-// that stays too high, check replaces the table's value with what the recorded binary takes on this machine.
+// check compares the current binary's counts with the table. Counts depend on the CPU, because Go's runtime takes other
+// paths on other CPUs. If a count stays too high, check therefore measures the binary that recorded the table on this
+// machine, and compares with that result instead.
 func (t table) check(current, recorded meter) error {
 	above, err := t.staysAbove(current, workloads)
 	if err != nil || len(above) == 0 {

@@ -35,7 +35,8 @@ type Closed struct {
 	Numbers []int32
 	// Noise, if set, gives each SET another value. Command must be nil.
 	Noise Noise
-	// Next, if set, returns each request in place of GET, SET and Command. Its replies must be like those of Command.
+	// Next, if set, returns each request in place of GET, SET and Command. As with Command, each reply must be a
+	// status, a string or a non-negative integer.
 	Next func() [][]byte
 }
 

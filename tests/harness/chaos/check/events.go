@@ -13,7 +13,7 @@ type event struct {
 	arg     string // op.Arg, or unseen
 	call    int64
 	end     int64
-	fence   int64  // it has no effect after a write that was called at this time or later; see fenceUnknown
+	fence   int64  // the event cannot take effect after a write called at this time or later; see fenceUnknown
 	group   int    // of interchangeable pending operations; -1: none
 	rank    int    // position in the group, whose operations take effect in order
 	longest string // for Append, the longest value read from the key
@@ -193,7 +193,7 @@ func cutTokens(s string, width int) []string {
 	return tokens
 }
 
-// chain groups pending operations that have the same effect and the same limits. list must be in call order.
+// chain groups pending operations that have the same effect, end and fence. list must be in call order.
 func chain(list []*event) {
 	type effect struct {
 		kind        Kind

@@ -58,7 +58,7 @@ func (m model) porcupine(groups int) porcupine.Model {
 				return false, state
 			}
 			if s.done = done; s.latest >= e.fence {
-				return true, s // it never takes effect
+				return true, s // a write that e must precede has been applied, so e never takes effect
 			}
 			if e.op.writes() {
 				s.latest = max(s.latest, e.op.Call)

@@ -117,8 +117,9 @@ const (
 	OK Outcome = "ok"
 	// Failed means that the operation was not applied and never will be.
 	Failed Outcome = "failed"
-	// Unknown means that the operation may have been applied, or may be later. It covers every uncertain
-	// case: a timeout, a closed connection, or an UNKNOWN reply. Only that reply limits how late; see unknown.go.
+	// Unknown means that the operation may have been applied, or may be later. It covers every uncertain case: a
+	// timeout, a closed connection, or an UNKNOWN reply. Only an UNKNOWN reply limits how late the operation can take
+	// effect; see unknown.go.
 	Unknown Outcome = "unknown"
 )
 

@@ -24,8 +24,9 @@ func (o *Op) writes() bool {
 	return o.Outcome != Failed && !o.reads() && !(o.Kind == CAS && o.Outcome == OK && o.Result.Nil)
 }
 
-// fenceUnknown sets the fences of a key's events. An event with a fence also ends with the first acknowledged write that
-// it must precede: by then it has taken effect, or never will.
+// fenceUnknown sets the fence of each event of a key that was answered UNKNOWN. The fence is the call time of the first
+// write sent after that answer. The event's end also moves up to the first acknowledgment of such a write, because by
+// then the event has taken effect or never will.
 func fenceUnknown(list []*event) {
 	for _, e := range list {
 		if !e.op.AnsweredUnknown() {
@@ -42,7 +43,8 @@ func fenceUnknown(list []*event) {
 	}
 }
 
-// checkLate looks for a token that was answered UNKNOWN, and follows one that was sent after the answer.
+// checkLate reports each token whose append was answered UNKNOWN, but which comes after a token that was sent after
+// that answer.
 func (s *txnSet) checkLate(k *list) {
 	if k.broken || len(k.order) == 0 {
 		return
@@ -60,7 +62,8 @@ func (s *txnSet) checkLate(k *list) {
 	}
 }
 
-// lateWrite returns the write that explains a violation if it is exempt from the rule, or nil.
+// lateWrite returns a write whose late effect explains a violation, or nil. It exempts the writes that were answered
+// UNKNOWN from the rule, one after the other, until explained accepts the history.
 func (k *KeyReport) lateWrite(explained func([]Op) bool) *Op {
 	ops := slices.Clone(k.Ops)
 	for i := range ops {
@@ -76,7 +79,8 @@ func (k *KeyReport) lateWrite(explained func([]Op) bool) *Op {
 // UnknownWrites counts the writes that were answered UNKNOWN, in the workloads whose checkers enforce the rule.
 type UnknownWrites struct {
 	Answered int
-	// Checked counts those that an acknowledged write to the same key followed. Only then can a late effect show.
+	// Checked counts the answered writes that were followed by an acknowledged write to the same key. Only for those
+	// can a checker detect a late effect.
 	Checked      int
 	Routed, HTTP int // of Checked
 }

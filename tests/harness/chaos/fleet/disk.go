@@ -15,8 +15,8 @@ import (
 // Disk faults: a data directory is wiped, cloned, rolled back to an older copy, or removed while
 // the node runs.
 
-// Outputs is the directory in Options.Dir for what nodes with Options.Stalls write outside their data directories, such
-// as their logs. It is also the start of those files' places.
+// Outputs names a directory in Options.Dir. Nodes with Options.Stalls use it for the files outside their data
+// directories, such as their logs. The volume.Place.File of each such file starts with Outputs.
 const Outputs = "outputs"
 
 // mountVolumes chooses where the node's data directories and its log are.
@@ -49,7 +49,8 @@ func (n *Node) mount(dir string, o volume.Options) (v *volume.Volume, err error)
 	return v, err
 }
 
-// logThroughVolume makes a command open its log on the node's host. The file that this process opens cannot stall.
+// logThroughVolume wraps cmd in a shell that opens the log on the node's host, so that writes to the log go through the
+// volume and can stall. A file that this process opened would bypass the volume.
 func (n *Node) logThroughVolume(cmd *exec.Cmd) {
 	cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", `exec "$@" >>"$0" 2>&1`, n.LogPath}, cmd.Args...)
 }

@@ -145,7 +145,8 @@ func (n *Node) command(extra []string) (*exec.Cmd, error) {
 	}
 	args = slices.Concat(args, n.groupFlags(), proc.StoreFlags(), n.opts.Keys.Flags(), n.opts.Flags, extra)
 	env := append([]string{"RAFTKV_FAULT_CLOCK=" + n.clock}, n.opts.Env...)
-	if n.opts.Release != "" || n.opts.Ordinary { // it has no faults, and would reject their variables as unknown settings
+	// These binaries are built without the tag faults, and would reject the fault variables as unknown settings.
+	if n.opts.Release != "" || n.opts.Ordinary {
 		env = slices.DeleteFunc(env, func(e string) bool { return strings.HasPrefix(e, "RAFTKV_FAULT") })
 	}
 	if n.opts.Release == "" {

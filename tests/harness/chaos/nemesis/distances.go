@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
 )
 
-// distance is the kind of fault that spreads the voters. They all remain healthy.
+// distance is the kind of fault that adds network latency between the voters. They all remain healthy.
 const distance = "distance"
 
 // roundTrips lists the round trips between the two most distant voters. The manual promises up to 500 ms, and the

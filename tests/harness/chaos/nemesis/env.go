@@ -108,7 +108,7 @@ func (e *Env) roles(r *rand.Rand) (leader *fleet.Node, others []*fleet.Node, err
 	return leader, others, nil
 }
 
-// probeKey returns a new key that stays in the group.
+// probeKey returns a new key whose hash tag keeps it in e's group.
 func (e *Env) probeKey(prefix string) string {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -19,16 +19,17 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
 )
 
-// This file has the faults that provoke late writes. Each delays writes on their way to the leader until their clients
-// have got UNKNOWN and have written again. It brings its own clients, because the others give up before some of these
-// answers, and move on to other keys.
+// This file has the faults that provoke late writes. Each fault delays writes on their way to the leader until their
+// clients have got UNKNOWN and have written again. The faults run their own clients, because the workloads' clients
+// time out before some of these answers arrive, and move on to other keys.
 
 const (
 	// lateWriters is the number of clients. Every fourth uses HTTP.
 	lateWriters = 8
-	// maxDelay ends a fault whose clients still wait. A follower answers UNKNOWN after 10 s without progress.
+	// maxDelay is the time after which a fault is healed even if its clients still wait. It exceeds the 10 s without
+	// progress after which a follower answers UNKNOWN.
 	maxDelay = 15 * time.Second
-	// forwarderPause outlasts that timeout, which therefore expires as the follower resumes.
+	// forwarderPause also exceeds those 10 s, so the follower's timeout expires as soon as it resumes.
 	forwarderPause = 11 * time.Second
 	// sweepTime is enough for a follower to notice that its log has stopped.
 	sweepTime    = 500 * time.Millisecond
@@ -37,8 +38,8 @@ const (
 
 // A delay is one attempt to provoke late writes.
 type delay struct {
-	ports   []*fleet.Node // the clients' nodes
-	retryAt *fleet.Node   // their node after an error; nil to stay
+	ports   []*fleet.Node // the nodes to which the clients connect
+	retryAt *fleet.Node   // the node to which they connect after an error; nil for the same one
 	inject  func() (*Fault, error)
 }
 
@@ -56,8 +57,8 @@ func pauseRelay(e *Env, r *rand.Rand) (*Fault, error) {
 	return e.delaying(delays...), nil
 }
 
-// pauseForwarder pauses a follower while it forwards writes. Its incoming traffic is held meanwhile, or it would usually
-// catch up on resuming, before it could answer UNKNOWN.
+// pauseForwarder pauses a follower while it forwards writes. The follower's incoming traffic is held back too.
+// Otherwise it would usually catch up as soon as it resumed, and never answer UNKNOWN.
 func pauseForwarder(e *Env, r *rand.Rand) (*Fault, error) {
 	leader, others, err := e.roles(r)
 	if err != nil {
@@ -111,7 +112,8 @@ func (e *Env) pausing(n *fleet.Node) func() (*Fault, error) {
 	return func() (*Fault, error) { return e.paused([]*fleet.Node{n}), nil }
 }
 
-// holding holds what n sends to the group, and in half of the calls also the other direction.
+// holding returns a function that holds back the packets from n to the group. Half of the time, it also holds back
+// those from the group to n.
 func (e *Env) holding(n *fleet.Node, r *rand.Rand) func() (*Fault, error) {
 	paths := between([]*fleet.Node{n}, e.peers(n))
 	if r.IntN(2) == 0 {
@@ -123,7 +125,8 @@ func (e *Env) holding(n *fleet.Node, r *rand.Rand) func() (*Fault, error) {
 	}
 }
 
-// delaying runs the delays in turn until a client gets UNKNOWN. Healing the fault waits for that.
+// delaying returns a fault that runs the delays one after the other until a client gets UNKNOWN. Healing the fault
+// waits until they have finished.
 func (e *Env) delaying(delays ...delay) *Fault {
 	var (
 		running  sync.WaitGroup
@@ -147,8 +150,8 @@ func (e *Env) delaying(delays ...delay) *Fault {
 	return f
 }
 
-// delayWrites injects a fault while clients write, and heals it once each has had a later write acknowledged. It returns
-// the affected nodes and the number of UNKNOWN answers.
+// delayWrites injects a fault while clients write. It heals the fault once each client has got an acknowledgment for a
+// write sent after the injection, or after maxDelay. It returns the affected nodes and the number of UNKNOWN answers.
 func (e *Env) delayWrites(d delay) (nodes []string, answered int64, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*maxDelay+settleTimeout)
 	defer cancel()
@@ -182,8 +185,8 @@ type lateWrites struct {
 	answered  atomic.Int64
 }
 
-// run appends to a new key until a write that began after the injection is acknowledged. Appends keep their order, so
-// the final read shows a late one.
+// run appends to a new key until a write that began after the injection is acknowledged. The value records the order of
+// the appends, so the final read reveals an append that took effect late.
 func (w *lateWrites) run(ctx context.Context, port, retryAt *fleet.Node, overHTTP bool) {
 	op := check.Op{Workload: check.Appends, Kind: check.Append, Key: w.probeKey("late")}
 	s := workload.NewWaitingSession(w.Recorder, w.Places[port.Index], overHTTP)

@@ -28,7 +28,7 @@ type nodeKind struct {
 	varies bool // see Fault.Varies
 }
 
-// stallKind stands for many places, so it is drawn more often than the other kinds.
+// stallKind covers many different faults, one for each volume.Place, so it is drawn more often than the other kinds.
 var stallKind = &nodeKind{name: "stall", group: disks, inject: stallAnywhere, mild: stallOutputs, blocks: true}
 
 // nodeKinds lists the faults that can be permanent. To add a fault, add a row.
@@ -96,7 +96,8 @@ func (p Plan) Spared() *fleet.Node {
 	})]
 }
 
-// A Planner draws plans. Every kind is the first permanent fault of a node once before any but stall repeats.
+// A Planner draws plans. It draws each node's first permanent fault from a shuffled deck, so every kind occurs once
+// before any kind repeats. The exception is stallKind, which gets extra draws.
 type Planner struct {
 	kinds     Schedule // without distance
 	distances bool
@@ -141,9 +142,10 @@ func (p *Planner) Next(e *Env) (Plan, error) {
 	return p.draw(nodes[:e.minority()], nodes[e.minority():]), nil
 }
 
-// draw returns a plan with at least two permanent faults, if the kinds allow that. Either each node outside the majority
-// has two, or each has one and a member of the majority has a mild one. A third of the former plans also give a member a
-// fault that is healed.
+// draw returns a plan with at least two permanent faults, if the kinds allow that. The plan has one of two forms. In
+// the first, each node outside the majority has two permanent faults, and a third of the time a member of the majority
+// also gets a temporary fault. In the second, each node outside has one permanent fault, and a member of the majority
+// has a mild one.
 func (p *Planner) draw(outside, majority []*fleet.Node) Plan {
 	r, plan := p.kinds.rnd, Plan{Majority: majority}
 	if len(p.kinds.names) == 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/volume"
 )
 
-// stallAnywhere blocks a third or a sixth of the places at which a node waits for a file.
+// stallAnywhere blocks a node's file system calls at a random third or sixth of all places; see volume.Place.
 func stallAnywhere(_ *Env, n *fleet.Node, r *rand.Rand) (*Fault, error) {
 	return stall(n, somePlaces(r, []int{3, 3, 6}[r.IntN(3)]))
 }
@@ -23,7 +23,8 @@ func stallOutputs(_ *Env, n *fleet.Node, r *rand.Rand) (*Fault, error) {
 	return stall(n, func(p volume.Place) bool { return strings.HasPrefix(p.File, fleet.Outputs) && drawn(p) })
 }
 
-// somePlaces draws one in n places. A hash decides, so the draw includes the places that no node has used yet.
+// somePlaces returns a predicate that matches about one in n places. It decides by a salted hash, so it also covers the
+// places that no node has used yet.
 func somePlaces(r *rand.Rand, n int) func(volume.Place) bool {
 	salt := r.Uint64()
 	return func(p volume.Place) bool { return int(sha256.Sum256(fmt.Append(nil, salt, p))[0])%n == 0 }

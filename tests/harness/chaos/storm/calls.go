@@ -72,8 +72,8 @@ func drawAmplified(r *rand.Rand, args []string, names int) (call amplify.Call) {
 	return call
 }
 
-// drawCommand usually returns a command for the shape's type. Reads, writes that a full node refuses and writes that it
-// accepts have fixed shares, however many commands each has.
+// drawCommand draws a command, usually one for the shape's type. It gives a fixed probability to each of three classes,
+// however many commands the class has: reads, writes that a full node refuses, and writes that it accepts.
 func drawCommand(r *rand.Rand, s *shape, indexed bool) spec.Command {
 	from := declared()
 	narrow := func(keep func(spec.Command) bool) {

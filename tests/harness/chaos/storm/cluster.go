@@ -98,7 +98,8 @@ func (c *cluster) endpoint(via route) (*fleet.Node, string, error) {
 		return nil, "", errors.New("no leader")
 	}
 	other := leader
-	if active := c.active(); len(active) > 2 || len(c.groups) > 1 && len(active) > 1 { // then one is not just joining
+	// Use a node other than the leader only if there is one that is an established member, and not just joining.
+	if active := c.active(); len(active) > 2 || len(c.groups) > 1 && len(active) > 1 {
 		other = active[slices.IndexFunc(active, func(n *node) bool { return n.Node != leader })].Node
 	}
 	switch via {

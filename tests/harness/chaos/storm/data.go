@@ -12,7 +12,8 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// keyPlaceholder stands for a key in a call. It is as long as every real key, so an encoded request can take any key.
+// keyPlaceholder stands for a key in a call. All real keys have the same length as it, so they can replace it in an
+// encoded request without changing the RESP lengths.
 const keyPlaceholder = "THE_NEXT_KEY0"
 
 // tags are the hash tags of the keys: one in each half of the slots.
@@ -23,7 +24,7 @@ type dataset struct {
 	number         int
 	shape          *shape
 	keys           int // a multiple of len(tags)
-	size, elements int // of each value; the real size follows from the elements if they are only numbers
+	size, elements int // of each value; size is ignored for types with only numbers or short names
 }
 
 func (d dataset) prefix() string { return fmt.Sprintf("d%d:", d.number) }
@@ -40,8 +41,8 @@ func (d dataset) String() string {
 type shape struct {
 	groups []spec.Group // of the commands that work on it
 	weight int
-	// create lists commands, separated by " ; ". Brackets repeat the end of a command, or all of it, for each element.
-	// The variables are in dataset.creation.
+	// create lists commands, separated by " ; ". A part in brackets is repeated for each element. It is either the end
+	// of a command or a whole command. dataset.creation substitutes the $ variables.
 	create string
 	schema string // for FT.CREATE, or "" if the type cannot be indexed
 }

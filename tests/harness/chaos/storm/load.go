@@ -41,7 +41,7 @@ type load struct {
 	outcomes map[string]int // guarded by mu; the number of requests by their first error, or "ok"
 }
 
-// run returns when the work is done or ctx is.
+// run runs the clients until they have finished all batches or ctx is done.
 func (l *load) run(ctx context.Context) {
 	batches := (l.keys/len(tags) + l.depth - 1) / l.depth * len(tags)
 	if !l.fills {
@@ -150,7 +150,7 @@ func (c *client) Read(b []byte) (int, error) {
 func (c *client) roundTrip(t *template, key func(int) string) (outcome string, err error) {
 	var writer sync.WaitGroup
 	defer writer.Wait()
-	writer.Go(func() { _ = t.write(c.out, key) }) // reading fails too
+	writer.Go(func() { _ = t.write(c.out, key) }) // if the write fails, the read below fails too
 	if c.late {
 		c.late = false
 		time.Sleep(lateReadDelay)

@@ -18,7 +18,7 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
-// A node is a server and a tool that share a memory limit, as in a pod.
+// A node is a server and a tool (a raftkv subcommand, such as backup) that share a memory limit, as in a pod.
 type node struct {
 	*fleet.Node
 	tool proc.Process

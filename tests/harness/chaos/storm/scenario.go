@@ -156,7 +156,8 @@ func (s *Scenario) drawSweep(r *rand.Rand, d dataset) phase {
 		form: oneOf(r, socket, socket, pipeline, pipeline, multi, script), route: oneOf(r, s.routes()...),
 		clients: oneOf(r, 1, 8, 50, 200, 500), depth: oneOf(r, 10, 100, 1000), hot: r.IntN(6) == 0, readsLate: r.IntN(5) == 0,
 	}
-	// Nodes finish abandoned requests, which could take minutes. Values of four times the limit in flight are enough.
+	// Limit the values in flight to about four times the memory limit, which is enough to stress a node. More could
+	// take minutes, because a node finishes its requests even after the clients have gone.
 	p.depth = min(p.depth, max(2, 4*s.settings.limit/p.clients/d.size))
 	if r.IntN(3) == 0 {
 		p.size = oneOf(r, 4*kib, 64*kib, mib, s.last.limit/32, s.last.limit/8)

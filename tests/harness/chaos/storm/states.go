@@ -100,7 +100,8 @@ func (r *run) withSlowDisk(ctx context.Context, p *phase) error {
 	n.Volume.Slow(syncTime)
 	n.Volume.SlowReads(readTime)
 	defer n.Volume.Heal()
-	defer time.AfterFunc(duration, n.Volume.Heal).Stop() // or a lone client would take hours
+	// Heal the disk after a while, or a load with a single client would take hours.
+	defer time.AfterFunc(duration, n.Volume.Heal).Stop()
 	return r.runLoad(ctx, p)
 }
 

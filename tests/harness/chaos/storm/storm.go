@@ -25,8 +25,8 @@ import (
 )
 
 const (
-	// A load ends early once the nodes have used this much CPU time in all. Unlike a limit on wall time, that leaves the
-	// same work on a busy machine.
+	// A load ends early once the nodes together have used this much CPU time. A limit on wall time would let a busy
+	// machine do less work.
 	maxFillCPU, maxSweepCPU = 10 * time.Second, 3 * time.Second
 	// A load also ends if no reply arrives for stallTimeout while the nodes are idle, as with blocking commands.
 	stallTimeout = 3 * time.Second
@@ -108,7 +108,8 @@ func (r *run) watch(ctx context.Context, work func(context.Context) error) error
 	err := work(ctx)
 	cancel()
 	watchers.Wait()
-	// The kernel counts a kill before the process exits, so a later check says more.
+	// Check again and prefer the result: the kernel counts an OOM kill before the process exits, so the first check may
+	// have seen the kill but not the exit.
 	err = cmp.Or(r.cluster.check(), first, err)
 	for _, n := range r.cluster.nodes {
 		err = errors.Join(err, n.checkLogs())

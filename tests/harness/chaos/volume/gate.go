@@ -43,7 +43,8 @@ func (g *gate) evictMapped(matches func(Place) bool) {
 	defer g.mu.Unlock()
 	for node, kind := range g.kinds {
 		if isMapped(kind) && matches(Place{"read", kind}) {
-			go g.server.InodeNotify(node, 0, 0) // it waits for the pages that a blocked call has locked
+			// InodeNotify gets a goroutine, because it waits for pages that a blocked call has locked.
+			go g.server.InodeNotify(node, 0, 0)
 		}
 	}
 }
@@ -110,7 +111,8 @@ func (g *gate) ReadDir(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEnt
 	return g.RawFileSystem.ReadDir(cancel, in, out)
 }
 
-// Write also syncs if the file was opened with O_DSYNC. The kernel sends that request only for files with a page cache.
+// Write also syncs if the file was opened with O_DSYNC. The kernel sends a separate fsync request only for files that
+// use the page cache, so the gate makes that call for the others.
 func (g *gate) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
 	kind := g.pass("write", in.NodeId)
 	n, status := g.RawFileSystem.Write(cancel, in, data)

@@ -18,7 +18,8 @@ type Place struct {
 
 func (p Place) String() string { return p.Call + " " + p.File }
 
-// varying matches the adjacent words of a file's name that have a digit or a capital, such as an index or a random suffix.
+// varying matches the parts of a file name that vary, such as an index or a random suffix. Such a part is a run of
+// words that each contain a digit or a capital letter.
 var varying = regexp.MustCompile(`[[:alnum:]]*[\dA-Z][[:alnum:]]*([-_.][[:alnum:]]*[\dA-Z][[:alnum:]]*)*`)
 
 // fileKind returns the Place.File of a directory's entry.

@@ -131,8 +131,8 @@ func NewSession(rec *Recorder, p Place, mode Mode) *Session {
 	return &Session{rec: rec, id: int(rec.clients.Add(1)), caller: newCaller(p, mode), loaded: map[string]bool{}}
 }
 
-// NewWaitingSession returns a client of its side's forwarding port or HTTP port that waits for the server's answer,
-// where other clients give up.
+// NewWaitingSession returns a client of the forwarding port or the HTTP port at p. Its timeouts are longer than the
+// server's, so it gets the server's answer where other clients would give up.
 func NewWaitingSession(rec *Recorder, p Place, overHTTP bool) *Session {
 	s := NewSession(rec, p, Forwarded)
 	s.caller.extra, s.caller.overHTTP = extraWait, overHTTP

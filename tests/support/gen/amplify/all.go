@@ -20,7 +20,7 @@ var separators = []string{" ", ",", "|", ".", "*", "+", "\n", "\x00", "\xff"}
 
 const openers, closers = "([{", ")]}"
 
-// All returns the amplifications of a call whose first names arguments are the command's name.
+// All returns the amplifications of a call. names is the number of leading arguments that form the command's name.
 func All(args []string, names int) (calls []Call) {
 	for at := names; at < min(len(args), maxArguments); at++ {
 		base := Call{args: args, at: at, numberAt: -1}
@@ -103,8 +103,8 @@ func appendNestings(calls []Call, c Call, tokens [][]int) []Call {
 	return calls
 }
 
-// appendRuns repeats the runs of arguments that begin at c.at. A number just before a run may count its arguments or its
-// repetitions.
+// appendRuns adds the calls that repeat a run of arguments beginning at c.at. A number just before the run may be a
+// count of its arguments or of its repetitions, so appendRuns also adds calls that raise that number to match.
 func appendRuns(calls []Call, c Call, names int) []Call {
 	c.Kind = Arguments
 	for c.run = 1; c.run <= min(maxRun, len(c.args)-c.at); c.run++ {

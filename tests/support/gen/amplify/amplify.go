@@ -123,7 +123,8 @@ func (c Call) String() string {
 	return strings.Join(words, " ")
 }
 
-// countPerByte makes a count of bits amount to several times the size.
+// countPerByte is what a Count call's number grows by for each byte of size. It is so large that even a number of bits
+// amounts to several times the size.
 const countPerByte = 64
 
 // times returns the number of repetitions, or the count, for a size.
