@@ -120,7 +120,9 @@ func (w *Writer) Truncate(mark int) {
 	if w == nil {
 		return
 	}
-	if w.refused && mark <= bigcopy.Chunk { // memory is short, and no client is charged for the buffer of a short reply
+	// The reply was refused, so memory is short. Free the large buffer now: what remains is a short reply, and no
+	// client is charged for the capacity behind a short reply.
+	if w.refused && mark <= bigcopy.Chunk {
 		w.buf = append([]byte{}, w.buf[:mark]...)
 	}
 	w.buf, w.refused = w.buf[:mark], false

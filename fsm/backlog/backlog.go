@@ -152,7 +152,8 @@ func (j *Backlog) Resize(size int64) {
 	j.trimLocked(0)
 }
 
-// Shed frees most of the changes that no reader needs. The Backlog then grows again.
+// Shed frees most of the changes that no reader needs. It does not lower the size limit, so later writes fill
+// the Backlog again.
 func (j *Backlog) Shed() {
 	const keptShare = 8
 	if j == nil {

@@ -9,7 +9,8 @@ import (
 // Writer appends changes, one entry at a time. Only the goroutine that applies the log may use it.
 // Readers see an entry only after Commit.
 type Writer struct {
-	// HasRoom, if set, reports whether the node has memory for n more bytes. If not, slow readers fail.
+	// HasRoom, if set, reports whether the node has memory for n more bytes. If it reports false, the readers that lag
+	// by more than the Backlog's size fail with ErrBehind.
 	HasRoom func(n int64) bool
 	granted int64 // the position up to which HasRoom need not be called again
 
@@ -196,8 +197,8 @@ func (w *Writer) reserve(n int64) {
 	}
 }
 
-// mayRetainLocked reports whether there is memory for what readers need beyond the Backlog's size, once it reaches end.
-// It releases the lock while it asks, because that may take a garbage collection.
+// mayRetainLocked reports whether the node has memory to write up to position end, given that slow readers make the
+// Backlog keep more than its size. It releases the lock while it calls HasRoom, which may run a garbage collection.
 func (w *Writer) mayRetainLocked(end int64) bool {
 	const step = 1 << 20
 	j := w.j
@@ -206,7 +207,8 @@ func (w *Writer) mayRetainLocked(end int64) bool {
 	}
 	j.mu.Unlock()
 	defer j.mu.Lock()
-	if !w.HasRoom(2*(end-w.at.pos) + step) { // readers copy the change
+	// The change counts twice, because readers copy it.
+	if !w.HasRoom(2*(end-w.at.pos) + step) {
 		return false
 	}
 	w.granted = end + step

@@ -29,9 +29,9 @@ const (
 // ParseCBOR decodes a document as Redis 8.8 saves it: CBOR with definite lengths, in which an array of numbers may be a
 // little-endian typed array (RFC 8746). It does not retain data.
 //
-// An array of 32-bit floats that looks rounded gets the numbers that Redis prints for it, such as 0.1 instead of
-// 0.10000000149011612. pay is called first with the steps that this takes, and reports whether to go on. If pay is nil,
-// all elements keep their binary values.
+// If an array of 32-bit floats appears to hold rounded decimals, its elements are shortened to the numbers that Redis
+// prints, such as 0.1 instead of 0.10000000149011612. pay is first called with the cost of that in steps, and reports
+// whether to go on. If pay is nil, all elements keep their exact binary values.
 func ParseCBOR(data []byte, pay func(steps int) bool) (Parsed, error) {
 	d := cborDecoder{newBuilder(len(data), nil), wire.NewCursor(data), pay}
 	if d.value(); d.in.End() != nil {
@@ -180,11 +180,12 @@ func (d *cborDecoder) typedArray(tag uint64) {
 	})
 }
 
-// precisionOf returns the precision to which the elements of a typed array are shortened, and pays for that.
+// precisionOf returns the precision to which the elements of a typed array are shortened. It charges the work to d.pay.
 //
-// Redis narrows an array if FPHA asks for it, but also whenever that changes no element, and saves both alike. Shortening
-// the second kind would lose digits that the application wrote. An array is therefore shortened only if it has 32 bits,
-// where the loss is smallest, and if an element has more digits than a float64 preserves of any decimal number.
+// Redis stores an array in narrower floats in two cases: when FPHA asks for it, and when no element changes as a
+// result. The saved data does not say which case it was, and shortening in the second case would lose digits that the
+// application wrote. So only arrays of 32-bit floats are shortened, where the loss is smallest, and only if some
+// element has more than the 15 significant digits that a float64 preserves of a decimal number.
 func (d *cborDecoder) precisionOf(tag uint64, raw []byte) Precision {
 	const typedFloat32, size = 85, 4
 	if d.pay == nil || tag != typedFloat32 || len(raw)%size != 0 {

@@ -31,7 +31,8 @@ func (b *WorkMeter) Spend(steps int) bool {
 // Reserve accounts for temporary memory, and reports whether it may be allocated.
 func (b *WorkMeter) Reserve(bytes int) bool { return b == nil || b.Memory.Reserve(bytes) }
 
-// ReserveParsing is like Reserve, for the memory of a parser; see workmem.Meter.Parsing. The result releases it.
+// ReserveParsing is like Reserve, for the memory of a parser; see workmem.Meter.Parsing. The caller calls release when
+// the parser is done.
 func (b *WorkMeter) ReserveParsing(bytes int) (release func(), ok bool) {
 	var m *workmem.Meter
 	if b != nil {

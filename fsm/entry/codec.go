@@ -164,7 +164,8 @@ func (b *Batch) flags() (flags uint64) {
 	return flags | flagIf(b.Subscribers && b.Version >= feature.ScriptPublish, flagSubscribers)
 }
 
-// ThawLimit returns Budget.Thaw as all replicas see it.
+// ThawLimit returns Budget.Thaw, or 0 if the batch's version does not encode that field. The result is therefore the
+// same on the leader and on the replicas that decode the batch.
 func (b *Batch) ThawLimit() int64 {
 	if b.Version < feature.ReservedMemory {
 		return 0
@@ -172,7 +173,7 @@ func (b *Batch) ThawLimit() int64 {
 	return b.Budget.Thaw
 }
 
-// Overdrawn returns Budget.Overdrawn as all replicas see it.
+// Overdrawn returns Budget.Overdrawn, or false if the batch's version is too old for all replicas to honor it.
 func (b *Batch) Overdrawn() bool { return b.Budget.Overdrawn && b.Version >= feature.ReservedMemory }
 
 func flagIf(cond bool, flag uint64) uint64 {

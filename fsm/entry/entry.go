@@ -27,8 +27,8 @@ type Batch struct {
 	// Subscribers is set unless the leader knew that no node had a pub/sub subscriber. It is not encoded
 	// below feature.ScriptPublish.
 	Subscribers bool
-	// Receivers has the channels that the entry's scripts may publish to, sorted by hash; see ReceiversOf. It is not
-	// encoded below feature.ScriptReceivers.
+	// Receivers holds the subscriber counts of the channels that the entry's scripts may publish to, sorted by hash;
+	// see ReceiversOf. It is not encoded below feature.ScriptReceivers.
 	Receivers []Receivers
 	// Budget limits the cost of applying the entry.
 	Budget    Limits
@@ -116,8 +116,8 @@ type Command struct {
 	// Unserved is set by the Machine if the command had no effect because its slot is moving or belongs
 	// to another group, or because its chain has stopped. A transaction has it on its first command. It is not encoded.
 	Unserved bool
-	// Postponed is set by the Machine if a blocking command was not tried or retried, because the entry has reached a limit.
-	// It is not encoded.
+	// Postponed is set by the Machine if it did not run or retry a blocking command, because the entry had reached one
+	// of its limits. It is not encoded.
 	Postponed bool
 	// Position is the command's place among its client's pending commands, from 1, or 0 if the client
 	// does not need it. The Machine copies it to the command's events. It is not encoded.

@@ -22,10 +22,11 @@ type Limits struct {
 	// Thaw, if not 0, limits the size of the values that the entry's writes may bring back into memory, because a voter has no
 	// disk space to spill them again. It is not encoded below feature.ReservedMemory.
 	Thaw int64
-	// Definitions is the memory of the scripts, libraries and search catalog that Capacity allows for. Their growth beyond
-	// it counts against Capacity. It is not encoded below feature.ReservedMemory.
+	// Definitions is the memory that Capacity already sets aside for scripts, libraries and the search catalog.
+	// Whatever they use beyond this amount counts against Capacity. It is not encoded below feature.ReservedMemory.
 	Definitions int64
-	// Overdrawn refuses even the writes that may add data to a full keyspace. It has no effect below feature.ReservedMemory.
+	// Overdrawn is set if the keyspace has grown too far beyond Capacity. Writes that normally may add data to a full
+	// keyspace, such as XREADGROUP, are then refused too. It has no effect below feature.ReservedMemory.
 	Overdrawn bool
 	// Evicts reports whether the eviction policy allows a later entry to free memory.
 	Evicts bool

@@ -9,9 +9,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// Receivers records how many subscriptions matched a name when the leader built the entry.
+// Receivers records how many subscriptions matched a channel name when the leader built the entry.
 type Receivers struct {
-	// Hash stands for the name, which is already among the entry's arguments.
+	// Hash is the hash of the name. The name itself is not stored, because it is among the entry's arguments.
 	Hash uint64
 	// Channel is the reply to PUBLISH, and Shard the reply to SPUBLISH.
 	Channel, Shard uint32

@@ -164,7 +164,8 @@ const HolderIndex = 14
 // PlanChanges is the version from which a sharding step may hold the changes to the plan instead of the whole plan.
 const PlanChanges = 14
 
-// DeferredExpiry is the version from which a slot move keeps every key that expires while it changes owners.
+// DeferredExpiry is the version from which a key that expires while its slot changes owners is not removed until
+// the move has ended.
 const DeferredExpiry = 14
 
 // RestoredSettings is the version from which the effects of RESTORE include what the value took from the settings.
@@ -176,11 +177,12 @@ const TimeSeries = 14
 // ColdValues is the version from which nodes may keep values on disk. It adds the charges for using such values.
 const ColdValues = 14
 
-// ColdValuesOff is the version from which the cluster drops those charges once no member has data tiering. Older binaries
-// never turn them on again.
+// ColdValuesOff is the version from which the cluster drops the charges of ColdValues once no member has data tiering.
+// Dropping them needs its own version, because an older binary would never turn them on again.
 const ColdValuesOff = 15
 
-// SingleValues is the version from which a logged command that uses its values one at a time reserves only the largest.
+// SingleValues is the version from which a logged command that uses its values one at a time reserves memory only for
+// the largest value, instead of for all of them.
 const SingleValues = 15
 
 // ShortFloats is the version from which RESTORE shortens the elements of a JSON array of rounded 32-bit floats.
@@ -210,6 +212,6 @@ const (
 const (
 	Redis810  = 15 // the core commands and options that Redis 8.10 adds
 	Fixes810  = 15 // the results of core, JSON and probabilistic commands that Redis 8.10 corrects
-	Series810 = 15 // the new and corrected time series commands, and a time of its own for each sample with *
+	Series810 = 15 // the new and corrected time series commands, and distinct timestamps for samples added with *
 	Search810 = 15 // the new languages and checks in the definition of an index
 )

@@ -6,8 +6,8 @@
 //
 //	HIMPORT SET user:1 u ann 30   becomes   HIMPORT SET user:1 4:name,3:age, ann 30
 //
-// The resolved command depends on no other, so it can be forwarded, routed, retried and replayed like HSET. This form is
-// stored in the log.
+// The resolved command does not depend on an earlier HIMPORT PREPARE, so it can be forwarded, routed, retried and
+// replayed like HSET. The log stores the resolved form.
 package fieldset
 
 import (
@@ -24,7 +24,7 @@ const (
 	MaxSize       = 1 << 20  // of one fieldset's name and encoded fields
 	MaxTableBytes = 16 << 20 // see Table.Bytes
 
-	overhead = 112 // of a fieldset in a Table that has just grown
+	overhead = 112 // bytes per fieldset besides its name and fields, just after the Table's slice has grown
 )
 
 const (

@@ -47,9 +47,9 @@ type FileKey struct {
 // maxFirstTimed limits the length of FirstTimed, whose keys are listed in a message to the user.
 const maxFirstTimed = 5
 
-// CountFileKeys returns the keys that are live at log time now. It scans all keys up front, because
-// an RDB file records its version and key counts before the keys themselves. The cold values that it skips
-// have no need that a target could lack.
+// CountFileKeys returns the keys that are live at log time now. It scans all keys up front, because an RDB file records
+// its version and key counts before the keys themselves. It does not read most cold values, because they use no feature
+// that the target of the file could lack.
 func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
 	k := FileKeys{keys: keys, now: now}
 	for _, db := range keys.Databases() {

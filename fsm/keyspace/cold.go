@@ -158,7 +158,8 @@ func (s *Space) request(data []byte, obj *object) cold.Request {
 	}}
 }
 
-// objectRequest is request for an object. The value has the writer's workspace, so a clone of it can go into the table.
+// objectRequest is like request, for an object. The value is decoded with the writer's workspace, so that the writer
+// can store a clone of it in the table.
 func (s *Space) objectRequest(stub *objectStub) cold.Request {
 	types, ws := s.types, s.workspace
 	q := cold.Request{Ref: stub.ref, Decode: func(stored []byte) (any, int) {
@@ -179,7 +180,8 @@ func (t *Types) decodeInline(kind Type, stored []byte, ws *dict.Workspace) []byt
 		return stored
 	}
 	v := t.decodeObject(kind, stored, ws)
-	header, data, _ := t.inlineForm(v, kind, v.Size()) // the form is a function of the value
+	// inlineForm depends only on the value, so it reproduces the form that the value had before it went cold.
+	header, data, _ := t.inlineForm(v, kind, v.Size())
 	return append(appendInlineHeader(make([]byte, 0, inlineHeaderSize+len(data)), header), data...)
 }
 
@@ -293,7 +295,8 @@ func (v *View) ChargesForCold() bool { return v.space.coldCharges }
 // ChargesForCold is like View.ChargesForCold.
 func (s *Space) ChargesForCold() bool { return s.coldCharges }
 
-// Cold reports whether the value is on this node's disk as a whole. No logged command may depend on that.
+// Cold reports whether the whole value is on this node's disk. The result differs between replicas, so no logged
+// command may depend on it.
 func (e Entry) Cold() bool {
 	_, stubbed := coldRef(e.data, e.obj)
 	return stubbed

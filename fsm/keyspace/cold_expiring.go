@@ -2,8 +2,8 @@ package keyspace
 
 import "github.com/raftkv/raftkv/fsm/internal/base/cold"
 
-// MemberTimes is what the stub of an Expiring collection keeps of its deadlines, so that the value is needed only once a
-// member has expired.
+// MemberTimes summarizes the member deadlines of an Expiring collection. The stub of a cold collection keeps this
+// summary, so that expiry need not load the collection until a member has expired.
 type MemberTimes struct {
 	First, Last int64 // see Expiring.Times
 	Removed     int64 // the latest deadline of a member that expiry has removed
@@ -30,8 +30,8 @@ func stubTimes(o *object) *MemberTimes {
 	return nil
 }
 
-// expiringBy returns the value of o for reading if it is Expiring, and otherwise nil. It also returns nil instead of
-// loading a value in which no deadline has passed at the given time.
+// expiringBy returns the value of o for reading if it is Expiring, and otherwise nil. It loads a cold value only if a
+// member's deadline has passed at the given time, and returns nil for any other cold value.
 func (s *Space) expiringBy(o *object, at int64) Expiring {
 	v := valueOf(o)
 	if times := stubTimes(o); times != nil && times.First != 0 && times.First <= at {
@@ -57,6 +57,6 @@ func (s *Space) coldExpiryBytes(db int, key []byte) int {
 	return 0
 }
 
-// KeepExpiredFields makes RemoveDue and NextDue ignore expired members, because removing one brings its collection into
-// memory. They stay invisible. All replicas must agree on it.
+// KeepExpiredFields makes RemoveDue and NextDue ignore expired members, because removing a member brings its collection
+// into memory. Expired members stay invisible to commands. All replicas must pass the same value of keep.
 func (s *Space) KeepExpiredFields(keep bool) { s.keepsFields = keep }

@@ -29,8 +29,8 @@ func newDeferral(state *shard.State) deferral {
 	if m == nil || m.Version < feature.DeferredExpiry {
 		return deferral{}
 	}
-	// The deadline depends on the slots, so that a move does not hold up the keys that the previous move has deferred. It is
-	// above 1, to which ShiftDeadline clamps, and within the first 17 seconds of 1970.
+	// The deadline depends on the slots, so that this move does not skip the keys that a previous move of other slots
+	// has deferred. The deadline is above 1, to which ShiftDeadline clamps, and within the first 17 seconds of 1970.
 	return deferral{spanOf(m.Slots), 2 + int64(m.Slots.First)}
 }
 
@@ -48,8 +48,9 @@ func (d *deferral) skip(index *deadlineIndex, rank int) int {
 	return rank
 }
 
-// deferExpiry changes one deadline of a key that has passed at now: the key's own, or else that of a member. key must not
-// alias a table or the scratch buffer.
+// deferExpiry replaces one deadline that has passed at now with the deferral's deadline. It picks the key's own
+// deadline if that has passed and is not deferred yet, and otherwise a member's. key must not alias a table or
+// the scratch buffer.
 func (s *Space) deferExpiry(db int, key []byte, now int64) {
 	t := Txn{View{space: s, index: db}} // at time 0, every key is live
 	e, _ := t.Get(key)
@@ -66,15 +67,18 @@ func (s *Space) deferExpiry(db int, key []byte, now int64) {
 	}
 }
 
-// deferInsteadOfFields handles a hash with an expired field if the hash is arriving or has expired as a whole, and
-// reports whether it did. A live hash in a frozen slot is not deferred. Its index entry must move on to its next field,
-// or client-side caches would not learn when that field expires.
+// deferInsteadOfFields is called for a hash with an expired field. If the hash is in an arriving slot or has expired as
+// a whole, it defers the expiry or removes the hash, and reports true. Otherwise the caller must remove the fields.
+// That includes a live hash in a frozen slot: its record in the deadline index must advance to the next field, or
+// client-side caches would not learn when that field expires.
 func (t *Txn) deferInsteadOfFields(key []byte) bool {
 	s := t.space
 	switch expired := !t.Exists(key); {
 	case s.deferral.covers(key) && (expired || s.mask.hides(key)):
 		s.deferExpiry(t.index, key, t.at.Logged)
-	case expired: // an earlier move has left it at the same deadline, so RemoveDue has skipped it
+	case expired:
+		// An earlier move has deferred this key to the deadline that the current move uses, so
+		// RemoveDue has skipped it.
 		s.removeExpired(t.index, key, t.at.Logged)
 	default:
 		return false

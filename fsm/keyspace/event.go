@@ -78,7 +78,8 @@ func (e *Events) takeMany(fn func([]Event, []Notification)) {
 	e.keys = nil
 }
 
-// add omits an event that repeats the previous one, because one command may write to a long key any number of times.
+// add appends an event. For a long key it omits an event that repeats the previous one, because each event copies the
+// key and one command may write to that key any number of times.
 func (e *Events) add(kind Kind, db int, key []byte) {
 	const shortKey = 32
 	if n := len(e.list.tail); n > 0 && len(key) > shortKey {

@@ -254,8 +254,9 @@ func (x *Export) takeBase(id uint64, key []byte) Value {
 	return base
 }
 
-// dropBase frees the base of a value that goes cold. If the key is still due, it will be sent whole, and that should not be
-// left until the slots are frozen.
+// dropBase frees the base (see Export.bases) of a value that goes cold. If the key has to be sent again, it must
+// now be sent whole instead of as edits. dropBase then marks it as changed, so that it need not wait until the
+// slots are frozen.
 func (x *Export) dropBase(id uint64, key []byte, size int) {
 	if x.takeBase(id, key) == nil {
 		return

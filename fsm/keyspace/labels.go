@@ -108,7 +108,7 @@ func (v *View) EachLabeled(name, value []byte, fn func(Entry) bool) {
 	})
 }
 
-// CountLabels returns about the number of labels that all keys have.
+// CountLabels estimates the total number of labels on all keys.
 func (v *View) CountLabels() int { return v.data().labels.Len() }
 
 // EachWithLabels calls fn once for every live key that has labels, until fn returns false.
@@ -121,7 +121,8 @@ func (v *View) EachWithLabels(fn func(Entry) bool) {
 		pos := binary.BigEndian.Uint64(r.Key)
 		return !v.Exhausted() && (v.space.mask.hidesPosition(pos) || d.ascendSpan(span{pos, pos + 1}, func(_ uint64, r dict.Record) bool {
 			e := v.space.entryOf(r)
-			for name, value := range labelsOf(e.obj).All { // the record of its first label stands for the key
+			// The index has a record for each label. Yield the key only at the record of its first label.
+			for name, value := range labelsOf(e.obj).All {
 				return v.space.labelPosition(name, value) != at || !v.exists(e) || fn(e)
 			}
 			return true

@@ -23,7 +23,7 @@ type Run interface {
 
 // An IndexBuilder is a Loader or Run that builds an index in Done or Finish, when its input has ended.
 type IndexBuilder interface {
-	// IndexMemory returns about what that would allocate now.
+	// IndexMemory estimates the bytes that building the index would allocate now.
 	IndexMemory() int
 }
 
@@ -189,9 +189,9 @@ func (r *tableRun) IndexMemory() int {
 	return dict.IndexMemory(records, r.indexedLen) + r.labels*LabelCost
 }
 
-// SpillLoaded makes all values cold that s has loaded so far, including those in run, which collects the keys of db. run
-// must come from NewRun, and no other Run may be in use. It calls proceed between steps, and stops if that returns false
-// or the disk fails.
+// SpillLoaded moves all values that s has loaded so far to disk. That includes the values still in run, the unfinished
+// Run for database db. run must come from NewRun, and no other Run may be in use. SpillLoaded calls proceed between
+// steps, and stops if proceed returns false or the disk fails.
 func (s *Space) SpillLoaded(run Run, db int, proceed func() bool) {
 	if r := run.(*tableRun); r.keys.Len() > 0 {
 		d := r.install(db)

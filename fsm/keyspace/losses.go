@@ -8,8 +8,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 )
 
-// Losses follows the keys whose values are lost while a tool replays a log. It reports which of them a command uses,
-// and what that command writes. The caller decides what follows from that.
+// Losses tracks the keys whose values are lost while a tool replays a log. For each command, it reports whether the
+// command used a lost key, and which keys it wrote. The caller decides which of those keys are lost in turn.
 //
 // A lost key is in one of two states. A *placeholder* is a string with the version and deadline of the lost value, so
 // it expires, and is overwritten or deleted, exactly as that value was. An *unknown* key may hold anything or nothing,
@@ -18,7 +18,8 @@ import (
 // The note methods, BeginUnit and UndoUnit do nothing if the receiver is nil.
 type Losses struct {
 	space *Space
-	// Each database has the index of its part of all, which thus follows FLUSHDB, SWAPDB and their rollback.
+	// all holds the state of each lost key. A database finds its keys here through database.lost, so the states stay
+	// with the right database after FLUSHDB, SWAPDB and their rollback.
 	all      []*loss
 	replaced []*loss // the keys that were unknown at BeginUnit, and have been replaced since
 	diverged bool
@@ -79,7 +80,9 @@ func (l *Losses) findLinks() {
 			}
 			if c, is := r.Ref.Value.(Linked); is {
 				l.BeginTrace()
-				c.Links(v, r.Key, func([]byte) bool { return true }) // it looks up both ends, but yields no placeholder
+				// Call Links only for its lookups, which the trace records. Links looks up the other end of each link,
+				// but does not yield a key that holds a placeholder.
+				c.Links(v, r.Key, func([]byte) bool { return true })
 				for _, other := range l.EndTrace().LookedUp {
 					if lost := l.find(d.number, []byte(other.Key)); lost != nil {
 						lost.linked = append(lost.linked, string(r.Key))
@@ -91,7 +94,7 @@ func (l *Losses) findLinks() {
 	}
 }
 
-// BeginTrace precedes a command.
+// BeginTrace starts a new Trace. Call it before each command.
 func (l *Losses) BeginTrace() { l.trace = new(Trace) }
 
 // EndTrace returns what has happened since BeginTrace.
@@ -147,7 +150,7 @@ func (l *Losses) Drop(now int64) (dropped []LostKey) {
 			if l.Has(k, now) {
 				dropped = append(dropped, LostKey{k, l.find(k.DB, r.Key).version == 0})
 			}
-			if l.Has(k, 0) { // also an expired placeholder
+			if l.Has(k, 0) { // at time 0, Has also finds a placeholder that has expired
 				s.open(k.DB).remove(place{pos: pos}, r.Key)
 			}
 			return true
@@ -159,14 +162,15 @@ func (l *Losses) Drop(now int64) (dropped []LostKey) {
 	return dropped
 }
 
-// BeginUnit accompanies Space.Begin.
+// BeginUnit must be called together with Space.Begin.
 func (l *Losses) BeginUnit() {
 	if l != nil {
 		l.replaced = nil
 	}
 }
 
-// UndoUnit accompanies Space.Undo. The keys that the unit has lost stay lost.
+// UndoUnit must be called together with Space.Undo. The unknown keys that the unit has replaced become unknown again.
+// The keys that were lost during the unit stay lost.
 func (l *Losses) UndoUnit() {
 	if l != nil {
 		for _, lost := range l.replaced {
@@ -271,14 +275,15 @@ func (l *Losses) delete(v *View, key []byte) {
 	l.skipLookup = true
 }
 
-// noteArrival precedes the replacement or removal of a key by a slot move.
+// noteArrival is called before a slot move replaces or removes a key.
 func (l *Losses) noteArrival(db int, key []byte) {
 	if l != nil {
 		l.forget(db, key)
 	}
 }
 
-// skipsPatch reports whether a slot move sends edits to a lost value. They would not match, and abort the move.
+// skipsPatch reports whether the edits that a slot move sends for key must be skipped, because its value is lost.
+// Applying them would fail and abort the move. The key becomes unknown instead.
 func (l *Losses) skipsPatch(db int, key []byte) bool {
 	if l == nil || !l.Has(KeyName{db, string(key)}, 0) {
 		return false
@@ -287,7 +292,8 @@ func (l *Losses) skipsPatch(db int, key []byte) bool {
 	return true
 }
 
-// forget ends the state unknown. A placeholder needs no such step, because the key's version changes.
+// forget marks an unknown key as known again, because it is being replaced or deleted. A placeholder needs no such
+// step: the write changes the key's version, so Has no longer matches it.
 func (l *Losses) forget(db int, key []byte) {
 	if lost := l.find(db, key); lost != nil && lost.unknown {
 		lost.unknown, l.replaced = false, append(l.replaced, lost)

@@ -109,7 +109,8 @@ func (d *database) recountPages(key []byte, o *object) {
 	switch counted := d.cold.paged.Get(o); {
 	case counted != coldSizeOf(o):
 		if lost := counted - coldSizeOf(o); lost > 0 {
-			d.noteThaw(key, min(lost, o.Size-coldSizeOf(o))) // the other pages were deleted
+			// Cold pages that are gone were either thawed or deleted. At most the part now in memory was thawed.
+			d.noteThaw(key, min(lost, o.Size-coldSizeOf(o)))
 		}
 		d.forgetCold(key, nil, o)
 		d.countCold(key, nil, o, 1)

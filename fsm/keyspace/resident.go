@@ -2,8 +2,9 @@ package keyspace
 
 import "github.com/raftkv/raftkv/fsm/internal/base/dict"
 
-// EachResident is like Each, but does not read cold values: such an Item has no Value, Long or Members. It does read
-// those whose members have deadlines, which Exists needs. It is not a single pass.
+// EachResident is like Each, but does not read cold values: their Items have no Value, Long or Members. The exception
+// is a collection whose members have deadlines, because Exists needs those deadlines. EachResident does not count as
+// the one pass of a single-pass snapshot.
 func (s *Snapshot) EachResident(db int, fn func(Item) error) (err error) {
 	var reused inlinables
 	ok := s.db(db).keys.Ascend(func(_ uint64, r dict.Record) bool {

@@ -98,5 +98,5 @@ func (s *Space) signalMode(t Type) SignalMode {
 	return NoSignals
 }
 
-// SetSignalsVersion sets the cluster version for Storage.SignalsFrom.
+// SetSignalsVersion sets the cluster version that is compared with each type's Storage.SignalsFrom.
 func (s *Space) SetSignalsVersion(version uint64) { s.signalsVersion = version }

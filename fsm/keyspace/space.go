@@ -68,7 +68,7 @@ type Space struct {
 	// written and shared are the byte counts returned by Written and Shared.
 	written        int
 	shared         int
-	writtenBefore  int64  // the sum that ResetWritten has taken away
+	writtenBefore  int64  // the sum of written over all calls of ResetWritten
 	signalsVersion uint64 // see SetSignalsVersion
 	tierState
 	slotState // zero unless the cluster is sharded; see slots.go
@@ -305,7 +305,8 @@ func (s *Space) RemoveDue(now int64, limit int) (keys int) {
 		if key == nil {
 			break
 		}
-		if (limit-left)%PrefetchSize == 2 { // most calls remove too few keys to gain from it
+		// Prefetch only from the third key on. Most calls remove too few keys to gain from prefetching.
+		if (limit-left)%PrefetchSize == 2 {
 			s.db(db).warmExpired(now)
 		}
 		coldLeft -= s.coldExpiryBytes(db, key)

@@ -36,7 +36,7 @@ type Spill struct {
 // A Selector reports whether it selects a hot key of a database. The caller may only read s.
 type Selector func(s *Space, db int, e Entry) bool
 
-// selects is like f, which may be nil.
+// selects calls f for a record. A nil Selector selects nothing.
 func (f Selector) selects(d *database, r dict.Record) bool {
 	return f != nil && f(d.space, d.number, d.space.entryOf(r))
 }
@@ -56,7 +56,7 @@ type spilled struct {
 const (
 	spillBytes  = 1 << 20
 	spillVisits = 4096
-	keptDivisor = 4         // a Selector may look into a value, but does not copy it
+	keptDivisor = 4         // a kept value counts as 1/4 of its size, because a Selector does not copy it
 	pagingBytes = 256 << 10 // less, because pages are encoded under the write lock
 )
 
@@ -227,7 +227,8 @@ func (d *database) swap(v *spilled) {
 	if versionOf(r.Data) != v.version || from != v.from || !stubbed && !d.canSpill(r) {
 		return
 	}
-	// Expiry changes a collection, but not its version.
+	// Expiry removes members without changing the version. So compare the bytes to see whether the
+	// stored copy is stale.
 	if !stubbed && r.Ref != nil && memberTimes(r.Ref) != nil && !bytes.Equal(v.stored, d.space.storedForm(r.Data, r.Ref)) {
 		return
 	}

@@ -12,7 +12,7 @@ import (
 type thawedKeys struct {
 	keys          []thawedKey
 	recent, total int64 // see Space.Thawed
-	// The first held keys, with heldBytes of recent, wait for the undo log to end.
+	// The first held keys cannot be spilled until the undo log ends. heldBytes is their share of recent.
 	held      int
 	heldBytes int64
 }
@@ -36,8 +36,8 @@ func (s *Space) Thawed() (recent, total int64) {
 	return t.recent, t.total
 }
 
-// ForgetThawed leaves the values that writes have brought back so far to a Spill. If the undo log is active, they count
-// again once it ends.
+// ForgetThawed clears the list of thawed values, which leaves them to a later Spill. While the undo log is active, it
+// only sets them aside: Thawed counts them again once the undo log has ended.
 func (s *Space) ForgetThawed() {
 	if t := &s.thawed; s.log.Active() {
 		t.held, t.heldBytes = len(t.keys), t.recent
@@ -46,9 +46,9 @@ func (s *Space) ForgetThawed() {
 	}
 }
 
-// SpillThawed makes the values cold that writes have brought back since ForgetThawed. While the undo log is active it spills
-// only pages, because that log is charged for whole values. Only the writer may call it, between commands. After an error
-// it may be called again.
+// SpillThawed moves to disk the values that writes have brought back into memory since ForgetThawed. While the undo log
+// is active it spills only pages, because whole values are already charged to the undo log. Only the writer may call
+// SpillThawed, between commands. It may be called again after an error.
 func (s *Space) SpillThawed() error {
 	if s.log.Active() {
 		return s.spillThawedPages()
@@ -72,14 +72,15 @@ func (s *Space) SpillThawed() error {
 }
 
 func (s *Space) spillThawedPages() error {
-	if !s.log.Paged { // the log would see the change
+	if !s.log.Paged { // without Paged, the undo log would record the spilling as a change
 		return nil
 	}
 	pager := s.tier.NewWritingPager()
 	pager.Short = true
 	for _, k := range s.thawed.keys[s.thawed.held:] {
 		pos := s.position(k.key)
-		if r, ok := s.db(k.db).keys.Get(pos, k.key); ok && r.Ref != nil && r.Ref.Epoch >= s.attachedEpoch() { // so it needs no clone
+		// Spill only objects that the unit has already changed or created, because any other would have to be cloned.
+		if r, ok := s.db(k.db).keys.Get(pos, k.key); ok && r.Ref != nil && r.Ref.Epoch >= s.attachedEpoch() {
 			s.open(k.db).spillPages(&spilled{pos: pos, key: k.key}, pager)
 		}
 	}

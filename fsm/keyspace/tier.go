@@ -38,8 +38,8 @@ func (s *Space) SetSpillsExpiring(on bool) { s.spillsExpiring = on }
 // Tier returns the cold values of s, or nil without tiering. After Unload, the result does not keep the keys alive.
 func (s *Space) Tier() *cold.Store { return s.tier }
 
-// Unload precedes dropping s. Its cold values may stay in use for a while, and must not keep the keys alive through the
-// workspace that they share with them.
+// Unload must be called before s is dropped. Cold values may stay in use for a while, and they share a workspace with
+// the keys. Unload clears that workspace and the cache, so that the keys can be garbage collected.
 func (s *Space) Unload() {
 	if s.workspace.Forget(); s.tier != nil {
 		s.tier.DropCache()
@@ -166,7 +166,7 @@ func (s *Space) WillRead(reads *cold.Reads, db int, key []byte, onlyInline bool)
 	}
 }
 
-// defers reports whether a record's value has to be loaded, and was added to reads.
+// defers adds a record's value to reads if it has to be loaded from disk first, and reports whether it did.
 func (s *Space) defers(reads *cold.Reads, data []byte, obj *object) bool {
 	ref, isCold := coldRef(data, obj)
 	if !isCold || !reads.Lacks(s.tier, ref, obj != nil || typeOf(data) != String) {
@@ -176,8 +176,8 @@ func (s *Space) defers(reads *cold.Reads, data []byte, obj *object) bool {
 	return true
 }
 
-// admitCold precedes the use of a record by a View that has Cold. It reports false if the value has to be loaded first, or
-// if the command is refused the memory for it.
+// admitCold is called before a View that has Cold uses a record. It reports false if the value has to be loaded first,
+// or if the command is refused the memory for that value.
 func (v *View) admitCold(r dict.Record) bool {
 	s := v.space
 	switch {

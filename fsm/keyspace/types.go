@@ -32,7 +32,8 @@ type Storage struct {
 	Spills bool
 	// Signals selects the changes that can unblock a client.
 	Signals SignalMode
-	// SignalsFrom is the cluster version from which Signals applies. Signals decide the order in which clients are served.
+	// SignalsFrom is the cluster version from which Signals applies. Signals decide the order in which blocked clients
+	// are served, so all replicas must switch at the same log entry.
 	SignalsFrom uint64
 	// Configure, if set, derives the result of View.Config from the cluster settings.
 	Configure func(Settings) any

@@ -46,7 +46,8 @@ type View struct {
 	MayRead func(key []byte) bool
 	// Arrival describes the client's command or transaction. It is nil outside a log entry.
 	Arrival *Arrival
-	// Empty is set by a blocking command that must wait, and has written its reply for a timeout.
+	// Empty is set by a blocking command that has found too little data. The reply that it has written is the one to
+	// send if the wait times out.
 	Empty bool
 	// Cache, if set, holds results of earlier reads.
 	Cache Cache
@@ -54,8 +55,8 @@ type View struct {
 	Access AccessStats
 
 	// Cold, if set, collects the values that have to be read from disk. Their keys count as absent, so the caller must
-	// discard the result unless it is empty. Lookups also wait for the memory of cold values, and reserve it on Memory,
-	// so a logged command must not have Cold.
+	// discard the command's result unless Cold is still empty. With Cold, a lookup also waits for the memory of a cold
+	// value and reserves it on Memory. That differs between replicas, so a logged command must not have Cold.
 	Cold *cold.Reads
 
 	space      *Space

@@ -41,8 +41,8 @@ func Compile(name string, source []byte) (*Proto, error) {
 	return c.function(chunk)
 }
 
-// CompileMemory estimates the bytes that Compile takes at its peak, and those that its result keeps. They decide whether a
-// logged command runs, so changing them requires a new cluster version.
+// CompileMemory estimates the bytes that Compile takes at its peak, and the bytes that its result keeps. The estimates
+// decide whether a logged command runs, so changing the formula requires a new cluster version.
 func CompileMemory(source []byte) (peak, kept int) {
 	const treeBytes, codeBytes, frameBytes = 96, 16, 800 // for each token, and for each level of recursion
 	tokens, chain := syntax.Measure(source)

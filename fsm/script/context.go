@@ -26,7 +26,7 @@ type Context struct {
 
 // Unlogged holds the sources of the scripts that reads on this node have run and that the replicated cache lacks. A
 // follower cannot add to that cache, but a client expects EVALSHA_RO to work after EVAL_RO. The contents differ between
-// nodes, so no log entry may use them. k is the state of the cache that the read sees.
+// nodes, so no log entry may use them. In both methods, k is the replicated cache as the read sees it.
 type Unlogged interface {
 	// Add keeps the source of s at most until the next SCRIPT FLUSH.
 	Add(k Registry, s *Script)

@@ -176,7 +176,8 @@ func (c *Context) LoadLibrary(l *Libraries, code []byte, replace bool) (*Library
 		c.Runner.Steps += loadLimits.Steps // assume that the failed load used all its steps
 	}
 	loaded := *l
-	*l = before // l may be the cache's, whose memory must not include the growth yet
+	// l may be the cache's own Libraries. Restore it for now, so that the check below sees the cache's old size.
+	*l = before
 	total := loaded.memory
 	if l != &c.Cache.Libraries {
 		total += c.Cache.Libraries.memory
@@ -188,8 +189,9 @@ func (c *Context) LoadLibrary(l *Libraries, code []byte, replace bool) (*Library
 	return lib, err
 }
 
-// outgrows reports whether a library's top-level code needs more than the given memory. It makes a trial run, because the
-// real one must have the same limits, and so the same cost, as when a snapshot is loaded.
+// outgrows reports whether a library's top-level code needs more than the given memory. It finds out with a separate
+// trial run. The real run cannot take a lower limit: it must have the same limits, and so the same cost, as the run
+// that loads the library from a snapshot.
 func (c *Context) outgrows(source []byte, memory int64) bool {
 	if memory >= int64(loadLimits.Memory) {
 		return false

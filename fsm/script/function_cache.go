@@ -76,7 +76,8 @@ func (r *Runner) instance(lib *Library) (l *libraryInstance, err error) {
 	return entry.instance, nil
 }
 
-// dropIfShort empties the cache unless the heap could hold it once more, and n more bytes.
+// dropIfShort empties the cache if memory is short, that is, if the heap's free memory is less than the size of the
+// cache plus n bytes.
 func (c *instances) dropIfShort(m *workmem.Meter, n int) {
 	if m == nil || c.bytes == 0 || c.bytes+n <= workmem.Ordinary {
 		return

@@ -36,7 +36,7 @@ type Runner struct {
 	Limits lua.Limits
 	// Steps and Bytes are the usage of the last run, which is equal on all replicas.
 	Steps, Bytes int
-	// Failure is the text of the error that the last run has raised or returned. It is empty after a limit.
+	// Failure is the text of the error that the last run raised or returned. It is empty if a limit ended the run.
 	Failure string
 
 	state  *lua.State
@@ -82,7 +82,8 @@ func (r *Runner) run(h Host, code *lua.Proto, c Call, w *resp.Writer) error {
 // code returns the compiled form of s. Reads run concurrently, so a read does not cache the result
 // in s.
 func (r *Runner) code(s *Script, readOnly bool, m *workmem.Meter) (*lua.Proto, error) {
-	// A replica that has loaded a snapshot compiles s now, and all must decide alike.
+	// A replica that has loaded s from a snapshot has to compile it now. All replicas must reach the same result, so
+	// those that already have the code check the memory too.
 	if !readOnly && s.compileBytes > workmem.Ordinary && int64(s.compileBytes) > m.Parsing().Allowance() {
 		return nil, resp.ErrWorkingMemory
 	}

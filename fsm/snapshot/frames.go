@@ -80,7 +80,8 @@ func (f *frameReader) next(to *frame) error {
 	return f.count(to)
 }
 
-// count reserves memory whenever a chunk begins another step of the input. The chunks of all sections pass through here.
+// count adds a chunk to f.plain, and reserves memory each time f.plain crosses a multiple of stepBytes. The chunks of
+// all sections pass through here.
 func (f *frameReader) count(chunk *frame) error {
 	before, size := f.plain, len(chunk.payload)
 	if chunk.flags&flagCompressed != 0 {

@@ -10,9 +10,9 @@ import (
 
 // A Target is where a snapshot is loaded. Its fields may be nil.
 type Target struct {
-	// Tiering makes the values beyond its budget cold as they are read.
+	// Tiering, if set, makes the load write values to disk as it reads them, once its budget is used up.
 	Tiering *keyspace.Tiering
-	// Scratch applies that budget even to a snapshot from before feature.ColdValues; see deferSpilling.
+	// Scratch applies the budget of Tiering even to a snapshot from before feature.ColdValues; see deferSpilling.
 	Scratch bool
 	Memory  Memory
 }
@@ -25,8 +25,8 @@ type Memory interface {
 	Crowded(n int64) bool
 	// Reserve reports whether n more bytes fit. It may collect garbage, and wait for others to release memory.
 	Reserve(n int64) bool
-	// Shortage returns the error after Reserve(n) has failed, when the given fraction of the input was loaded and
-	// the given bytes remained. The error must wrap ErrNoMemory.
+	// Shortage returns the error to report after Reserve(n) has failed. fraction is the part of the input that was
+	// loaded, and remaining is the size of the rest in bytes. The error must wrap ErrNoMemory.
 	Shortage(n int64, fraction float64, remaining int64) error
 }
 
@@ -36,9 +36,10 @@ var ErrNoMemory = errors.New("the data does not fit into this node's memory")
 const (
 	// A load reserves stepMemory for each stepBytes of input.
 	stepBytes, stepMemory = 256 << 10, 2 << 20
-	// parallelMemory is what the blocks in flight may allocate. With less to spare, they are decoded one at a time.
+	// parallelMemory is what the blocks that are decoded concurrently may allocate. With less memory to spare, blocks
+	// are decoded one at a time.
 	parallelMemory = 48 << 20
-	// spillMemory is what spilling the loaded values needs before it frees any.
+	// spillMemory is the memory that spilling the loaded values needs before it starts to free memory.
 	spillMemory = 4 * stepMemory
 )
 
@@ -63,8 +64,9 @@ func (l *loader) reserve(n int64) error {
 	return l.err
 }
 
-// deferSpilling lifts the budget for a snapshot from before feature.ColdValues, whose cluster may still roll back to a
-// binary without tiering. Its values go cold only if the load would otherwise fail, because the log may raise the version.
+// deferSpilling lifts the tiering budget for a snapshot from before feature.ColdValues, because that cluster may still
+// roll back to a binary without tiering. Values still go cold if the load would otherwise run out of memory. Failing
+// would be wrong, because the log after the snapshot may raise the cluster version.
 func (l *loader) deferSpilling() {
 	if l.target.Tiering != nil && !l.target.Scratch && l.version != 0 && l.version < feature.ColdValues {
 		l.deferred = math.MaxInt64 / 4
@@ -72,7 +74,8 @@ func (l *loader) deferSpilling() {
 	}
 }
 
-// mustSpill reports whether the first values have taken memory that is now needed for data that cannot go cold.
+// mustSpill reports whether the values that were loaded into memory must now move to disk, to free memory for data
+// that cannot go cold.
 func (l *loader) mustSpill(n int64) bool {
 	t, memory := l.target.Tiering, l.target.Memory
 	if t == nil || l.Space == nil || l.spilled {
@@ -106,7 +109,8 @@ func (c *chunkReader) reserveLarge(n int) bool {
 	return c.err == nil
 }
 
-// indexMemory returns what the indexes of the keys and members so far will take, unless that is being reserved.
+// indexMemory estimates the memory that the indexes of the keys and members read so far will take. It returns 0 while
+// the run is being finished, because the pending reservation then includes that memory.
 func (d *keyDecoder) indexMemory() int {
 	if d.finishing {
 		return 0

@@ -30,8 +30,8 @@ func FindDamaged(r io.Reader, intact func(cold.Ref) bool) (damaged []DamagedKey,
 	return damaged, err
 }
 
-// ExpandWithout is like Expand, but gives each key in damaged an empty string, with the key's version and deadline.
-// damaged must be the result of FindDamaged for the same snapshot.
+// ExpandWithout is like Expand, but replaces the value of each key in damaged with an empty string. The key keeps its
+// version and deadline. damaged must be the result of FindDamaged for the same snapshot.
 func ExpandWithout(w io.Writer, r io.Reader, read func(cold.Ref) ([]byte, error), damaged []DamagedKey) error {
 	x, position := &expander{out: newChunkWriter(w), read: read}, -1
 	x.replace = func(int) bool {

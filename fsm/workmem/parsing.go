@@ -9,7 +9,8 @@ func (m *Meter) Parsing() *Meter {
 	return m
 }
 
-// CanParse is like Reserve on Parsing, for memory that the command drops before its next reservation.
+// CanParse reports whether a parser may use n bytes briefly. It reserves them on m.Parsing and releases them at once,
+// so the command must drop that memory before its next reservation.
 func (m *Meter) CanParse(n int) bool {
 	m = m.Parsing()
 	defer m.Release(n)

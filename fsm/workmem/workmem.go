@@ -71,7 +71,8 @@ func (m *Meter) Reserve(n int) bool {
 	return m.used+m.replies <= Ordinary || m.check(int64(n))
 }
 
-// Allowance returns the working memory of a logged command. That of a local command has no fixed limit.
+// Allowance returns the working memory that a logged command may use. A local command has no fixed limit, so for it the
+// result is math.MaxInt64.
 func (m *Meter) Allowance() int64 {
 	if m == nil || m.Limit == nil {
 		return math.MaxInt64
@@ -146,7 +147,8 @@ func (m *Meter) GrowReply(size int) bool {
 		return true
 	}
 	if n <= Ordinary {
-		m.Heap.Pace() // a growing buffer leaves five times its size as garbage
+		// The buffers that a growing reply discards add up to five times its size, so let the collector keep up.
+		m.Heap.Pace()
 		return true
 	}
 	if m.InApply {
@@ -193,9 +195,9 @@ func (m *Meter) check(n int64) bool {
 	return !m.exceeded
 }
 
-// claimOrRelieve is claim for a command that may be unable to fail. Each refusal costs a collection, and a node that stays full
-// would spend all its time on those. For a while after a refusal, such commands therefore wait only if the process is over
-// its limit.
+// claimOrRelieve is like claim, but also handles a command that must run even if the Heap refuses. Each refused claim
+// costs a garbage collection, and a node that stays full would spend all its time collecting. So for a while after a
+// refusal, such commands skip their small claims, and wait for a collection only if the process is over its limit.
 func (m *Meter) claimOrRelieve(n int64) bool {
 	const backoff, maxUnclaimed = 16 * Ordinary, 2 * Ordinary
 	if !m.mustRun() {

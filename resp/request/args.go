@@ -20,7 +20,9 @@ func (r *Reader) reserveArgs(f *Frame, earlier, limit int) int {
 	case r.reservation.GrowIfSpare(r.client(), buffer+ArgsCharge(args+unchargedArgs)):
 		r.large, limit = true, args+unchargedArgs
 	case f.Argc <= unchargedArgs:
-	case r.await(buffer+ArgsCharge(max(f.Argc, earlier)), 0): // the earlier commands must not get f discarded
+	case r.await(buffer+ArgsCharge(max(f.Argc, earlier)), 0):
+		// Wait for the larger of the two charges and not for their sum, so that the earlier commands of the pipeline
+		// cannot cause f to be discarded.
 		r.large = true
 	default:
 		*f = Frame{NoMemory: true, Oversized: r.reservation.Oversized()}

@@ -114,8 +114,9 @@ func (r *Reader) grow() bool {
 	return true
 }
 
-// neededSize returns the smallest useful size of the next buffer. It leaves little space for the following command, and
-// shrinks the buffer after each pipeline, so that a client holds little memory while it waits for its next turn.
+// neededSize returns the smallest useful size of the next buffer, for use while memory is scarce. That size leaves
+// little space for the following command, and shrinks the buffer after each pipeline. A client thus holds little memory
+// while it waits for permission to enlarge its buffer again.
 func (r *Reader) neededSize(unread int) int {
 	switch {
 	case r.start > 0, r.skipping:
@@ -184,7 +185,7 @@ func (r *Reader) maxBusySize() int {
 	return maxPipelineBytes
 }
 
-// scarceSize is maxBusySize while memory is scarce.
+// scarceSize is the result of maxBusySize while memory is scarce.
 func (r *Reader) scarceSize() int {
 	const bytesPerCommand = 256
 	return min(max(r.maxCommands()*bytesPerCommand, minBufferSize), busyBufferSize)

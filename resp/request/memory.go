@@ -10,8 +10,8 @@ import (
 // exhausted, further large commands wait (wait.go). A connection whose command has been trickling in for
 // a long time is evicted if another command cannot fit otherwise, so that slow clients cannot hog the budget.
 type LargeCommandMemory struct {
-	now func() time.Time // tells how long a command has been arriving
-	// relayed is a second budget of the same size; see Reservation.Relay. It is nil in that budget.
+	now func() time.Time // the clock that measures how long a command has been arriving
+	// relayed is a second budget of the same size, for relayed commands; see Reservation.Relay. Its own relayed is nil.
 	relayed *LargeCommandMemory
 
 	mu        sync.Mutex // guards the fields below
@@ -100,8 +100,9 @@ func (r *LargeCommandMemory) NewReservation(evict func()) *Reservation {
 	return &Reservation{budget: r, evict: evict}
 }
 
-// Relay moves an empty Reservation to the budget for commands that a router relays. Their clients hold memory until
-// they have run, at this node or at another, so a single budget could deadlock.
+// Relay moves an empty Reservation to the budget for commands that a router relays. The original client's connection
+// holds memory until its command has run, at this node or at another. With a single budget, the relayed copy could wait
+// for that very memory, and deadlock.
 func (p *Reservation) Relay() {
 	if p != nil && p.budget.relayed != nil {
 		p.budget = p.budget.relayed
@@ -198,7 +199,8 @@ func (r *LargeCommandMemory) resizeLocked(p *Reservation, client context.Context
 	return ok
 }
 
-// setLocked sets a reservation whatever the limit, and unpins it. It returns false if an evicted client asks for memory.
+// setLocked sets the size of a reservation without checking the limit, and unpins the reservation. It returns false if
+// an evicted client asks for memory.
 func (r *LargeCommandMemory) setLocked(p *Reservation, client context.Context, bytes int64) bool {
 	if bytes = max(bytes, 0); p.evicted {
 		return bytes == 0

@@ -6,11 +6,12 @@ import "context"
 type WaitingSource interface {
 	// Client returns the context for Reservation.Await.
 	Client() context.Context
-	// Resume is called when the Reader may have waited, which is not the client's fault.
+	// Resume is called after the Reader may have waited for memory. The source must not count that time
+	// against the client.
 	Resume()
 	// Relayed reports whether the commands come from a router; see Reservation.Relay.
 	Relayed() bool
-	// Scarce reports whether clients take turns to enlarge their buffers, because memory is short.
+	// Scarce reports whether memory is so short that clients must queue to enlarge their buffers.
 	Scarce() bool
 }
 
@@ -43,7 +44,9 @@ func (r *Reader) reserve(size int) bool {
 	if !r.skipping {
 		final = r.declared - maxRetainedBuffer
 	}
-	if final > 0 && r.scarce() { // wait now, rather than with a buffer that is not charged
+	// While memory is scarce, charge even the first bytes of a large command. The client then waits for memory now,
+	// instead of first filling a buffer that the budget does not count.
+	if final > 0 && r.scarce() {
 		over = max(over, min(final, maxRetainedBuffer))
 	}
 	if over == 0 && !r.large {
@@ -56,7 +59,7 @@ func (r *Reader) reserve(size int) bool {
 	return true
 }
 
-// trimReservation ends the charges of the last pipeline, except for the buffer that remains.
+// trimReservation releases the memory that was reserved for the last pipeline. Only the charge for the buffer remains.
 func (r *Reader) trimReservation() {
 	if over := r.bufferCharge(); (r.large || over > 0) && r.reservation.Resize(over) {
 		r.large = over > 0

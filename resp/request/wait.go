@@ -8,18 +8,22 @@ import (
 
 // This file decides which reservation grows next when a LargeCommandMemory is short.
 //
-// Commands hold memory while they wait for more, so they could deadlock. A command therefore grows only if all that it
-// has declared would fit. That is not enough for transactions and commands with many arguments, whose size is unknown.
-// If every client that could free memory is waiting, the one that holds the most may exceed the limit until it is done.
+// Commands hold memory while they wait for more, so they could deadlock. A command's reservation therefore grows only
+// if the whole size that its headers have declared would fit. That rule is not enough for transactions and commands
+// with many arguments, whose size is not known in advance. So if every client that could free memory is waiting, the
+// client that holds the most may exceed the limit until its command is done.
 
 const (
-	// settleTime is how long the limit may take to rise after memory was released. It follows measurements of the heap.
+	// settleTime is how long the limit may take to rise after memory was released. The limit lags because it is derived
+	// from measurements of the heap.
 	settleTime = 2 * time.Second
-	// ceilingTime is how long a wait in vain shows how far the limit can rise.
+	// ceilingTime is how long the ceiling that refuseLocked records stays valid. During that time, larger requests are
+	// refused without waiting.
 	ceilingTime = 5 * time.Second
-	// stallTimeout is how long a command waits while no memory changes hands, or for the limit to rise to its size.
+	// stallTimeout is how long a command waits while no reservation changes its size. It is also how long the first
+	// command in the queue waits for the limit to rise to its size.
 	stallTimeout = 30 * time.Second
-	// reviewInterval is how often the waiters are checked for what only time changes.
+	// reviewInterval is how often the waiters are checked for timeouts and for clients that have become slow.
 	reviewInterval = 250 * time.Millisecond
 )
 
@@ -70,8 +74,8 @@ func (r *LargeCommandMemory) cancel(w *waiter) {
 	}
 }
 
-// answerLocked ends a wait, which does not count towards the client's eviction. If grant is set, the reservation grows
-// whatever the limit.
+// answerLocked ends a wait. The time spent waiting does not count towards the client's eviction. If grant is set, the
+// reservation grows even beyond the limit.
 func (r *LargeCommandMemory) answerLocked(w *waiter, grant bool) {
 	waited := r.now().Sub(w.began)
 	for p, u := range r.usages {
@@ -130,13 +134,14 @@ func (r *LargeCommandMemory) holdersLocked() holders {
 	return h
 }
 
-// needLocked returns what the client of w holds once its command is complete.
+// needLocked returns the bytes that the client of w will hold once its command is complete.
 func (r *LargeCommandMemory) needLocked(w *waiter, h *holders) int64 {
 	return h.byClient[w.client] - r.usages[w.p].bytes + w.final
 }
 
-// stepLocked answers one waiter or evicts one client, and reports whether it did. Clients that hold nothing are served
-// in order of arrival. The others may pass them, because they must finish to release their memory.
+// stepLocked answers one waiter or evicts one client, and reports whether it did. Clients that hold no memory are
+// served in order of arrival. A client that already holds memory may skip the queue, because it must finish to
+// release that memory.
 func (r *LargeCommandMemory) stepLocked() bool {
 	h, now := r.holdersLocked(), time.Now()
 	if first := r.waiters[0]; first.firstSince.IsZero() {
@@ -169,8 +174,8 @@ func (r *LargeCommandMemory) stepLocked() bool {
 	return !h.active && r.breakDeadlockLocked(&h, settled)
 }
 
-// breakDeadlockLocked lets the waiter that holds the most exceed the limit. If each would exceed it even alone and the
-// limit has settled, it refuses the last.
+// breakDeadlockLocked lets the waiter that holds the most memory exceed the limit, choosing among those that would fit
+// if they were alone. If there is none and the limit has settled, it refuses the latest waiter that holds memory.
 func (r *LargeCommandMemory) breakDeadlockLocked(h *holders, settled bool) bool {
 	var largest, last *waiter
 	for _, w := range r.waiters {
@@ -193,14 +198,15 @@ func (r *LargeCommandMemory) breakDeadlockLocked(h *holders, settled bool) bool 
 	return true
 }
 
-// limitFor returns the limit for a client that holds own bytes. The limit is a quarter of the free memory, so those bytes
-// have lowered it.
+// limitFor estimates what the limit would be if a client released the own bytes that it holds. The limit is a quarter
+// of the free memory, so those bytes have lowered it by own/4.
 func (r *LargeCommandMemory) limitFor(own int64) int64 {
 	return max(r.limit, min(r.limit+own/4, r.high))
 }
 
-// refuseLocked ends a wait for lack of memory. If the limit has settled too low for w, it records the most that the limit can
-// be. The refusal releases memory, so each further request of that size would otherwise wait for settleTime too.
+// refuseLocked ends a wait for lack of memory. If the limit has settled and is too low for w, refuseLocked records in
+// r.ceiling how high the limit can rise at most. Later requests above the ceiling are refused at once. Otherwise each
+// would wait for settleTime, because every refusal releases memory, after which the limit has to settle again.
 func (r *LargeCommandMemory) refuseLocked(w *waiter, h *holders) {
 	now, own := time.Now(), h.byClient[w.client]
 	w.p.oversized = r.needLocked(w, h) > r.limit
@@ -210,15 +216,15 @@ func (r *LargeCommandMemory) refuseLocked(w *waiter, h *holders) {
 	r.answerLocked(w, false)
 }
 
-// updateHighLocked keeps r.high at the highest limit since the budget was last unused for settleTime. The limit dips
-// during a burst, by more than the reservations explain.
+// updateHighLocked resets r.high, the highest recent limit, once the budget has been unused for settleTime. Waiters are
+// judged by r.high because during a burst the current limit dips by more than the reserved bytes account for.
 func (r *LargeCommandMemory) updateHighLocked(now time.Time) {
 	if r.used == 0 && r.recentPeak(now) == 0 && now.Sub(r.highAt) > settleTime {
 		r.high, r.highAt = r.limit, now
 	}
 }
 
-// recentPeak returns the most memory that was reserved before a release within settleTime, or 0.
+// recentPeak returns the peak of r.used just before a release within the last settleTime, or 0 if there is none.
 func (r *LargeCommandMemory) recentPeak(now time.Time) int64 {
 	if now.Sub(r.peakAt) > settleTime {
 		return 0

@@ -1,6 +1,6 @@
 package spec
 
-// Reach is the part of a sharded cluster that a command concerns. route.Place derives from it where the command runs.
+// Reach is the part of a sharded cluster that a command concerns. route.Place uses it to decide where the command runs.
 type Reach uint8
 
 const (
@@ -16,8 +16,9 @@ const (
 	// Indexes is for the reads of the search module, which asks the other groups itself if it needs them.
 	Indexes
 
-	// The following values concern all keys of a database. A cluster client sends such a command to each group, and a
-	// plain client's node does so for it. They differ in how the replies are combined.
+	// The following values concern all keys of a database. A cluster client sends such a command to each group.
+	// For a client that does not know the cluster protocol, its node does that. The values differ in how the
+	// replies are combined.
 
 	ListsKeys   // the arrays are concatenated
 	ScansKeys   // the cursor selects the group

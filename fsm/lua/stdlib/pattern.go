@@ -10,7 +10,8 @@ const (
 	maxCaptures = 32
 	// maxNesting limits the backtracking depth.
 	maxNesting = 100_000
-	// The stack takes nestingBytes for each level, which is checked every nestingStep levels.
+	// Each level of backtracking takes nestingBytes of stack. The matcher checks for that memory every
+	// nestingStep levels.
 	nestingBytes, nestingStep = 400, 2048
 
 	captureOpen     = -1 // not closed yet
@@ -25,7 +26,7 @@ type matcher struct {
 	text, pattern string
 	err           error // once set, all matches fail
 	nesting       int
-	checked       int // the nesting for which there is memory
+	checked       int // the depth up to which the memory for the stack has been checked
 	level         int // number of captures
 	captures      [maxCaptures]capture
 }

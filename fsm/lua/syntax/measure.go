@@ -4,7 +4,8 @@ package syntax
 // of operators and suffixes, which determines the depth of the tree.
 func Measure(source []byte) (tokens, chain int) {
 	l := lexer{source: string(source)}
-	starts, length := []int{0}, 0 // the chain's length at each open bracket, and now
+	// length is the length of the current chain, and starts holds its value at each bracket that is still open.
+	starts, length := []int{0}, 0
 	for t := l.next(); t.kind != eof && len(starts) <= 2*maxLevels; t = l.next() {
 		switch last := len(starts) - 1; t.kind {
 		case "(", "[", "{":

@@ -41,7 +41,8 @@ const (
 	catalogEntrySteps   = 2 // copying or searching the entry of one index
 )
 
-// setCatalog installs next, unless it has grown beyond the free memory. The size of the keyspace does not include it.
+// setCatalog installs next, unless the catalog's growth exceeds the free memory. The catalog needs this check of its
+// own, because the size of the keyspace does not include it.
 func setCatalog(t *keyspace.Txn, next *schema.Catalog) error {
 	if size := next.Memory(); !t.Memory.MayDefine(size-t.Catalog().Memory(), size) {
 		return resp.LimitError(resp.ErrOOM)
@@ -205,7 +206,8 @@ func redefine(change func(d *schema.Definition, version uint64, args [][]byte) (
 	})
 }
 
-// onlyAddsTerms reports whether a command that extends a definition may leave the rest of it unread.
+// onlyAddsTerms reports whether a command is an FT.SYNUPDATE that is charged only for its own terms, and not for the
+// size of the whole definition.
 func onlyAddsTerms(t *keyspace.Txn, args command.Args) bool {
 	return t.ClusterVersion >= feature.Search810 && command.Is(args[0], "FT.SYNUPDATE")
 }

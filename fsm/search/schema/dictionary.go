@@ -148,7 +148,7 @@ func (d *Dictionary) fork(name string) *Dictionary {
 
 // withDictionary replaces old by d, which has either more terms or fewer.
 func (c *Catalog) withDictionary(old, d *Dictionary) *Catalog {
-	const pathBytes = 4 << 10 // the nodes of the tree that one change copies
+	const pathBytes = 4 << 10 // the size of the tree nodes that are copied for each changed term
 	changes := max(d.Len()-old.Len(), old.Len()-d.Len())
 	if changes == 0 {
 		return c

@@ -158,7 +158,7 @@ func (d *Definition) seal(err error) (*Definition, error) {
 	return d, nil
 }
 
-// setSize records the size of a changed definition, given that of its stored form without synonyms.
+// setSize records the size of a changed definition. schemaSize is the size of its stored form without the synonyms.
 func (d *Definition) setSize(schemaSize int) error {
 	if d.schemaSize, d.size = schemaSize, schemaSize; d.synonyms != nil {
 		d.size += d.synonyms.size

@@ -54,8 +54,8 @@ func ParseCreateAt(version uint64, args [][]byte) (*Definition, error) {
 	return parseCreate(version, args, false)
 }
 
-// PeekCreate is like ParseCreateAt for a permission check, which runs before the command has reserved memory. It
-// therefore builds no syntax tree of the FILTER, and accepts any.
+// PeekCreate is like ParseCreateAt, but for a permission check, which runs before the command has reserved memory. From
+// feature.ReservedMemory it therefore accepts any FILTER without parsing it.
 func PeekCreate(version uint64, args [][]byte) (*Definition, error) {
 	return parseCreate(version, args, version >= feature.ReservedMemory)
 }

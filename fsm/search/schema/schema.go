@@ -61,14 +61,14 @@ type Definition struct {
 	IndexAll      bool // INDEXALL ENABLE, which asks for a set of all documents; every index keeps one
 
 	Fields []Field // FT.ALTER only appends
-	Skips  []Skip  // ascending in both of their fields
+	Skips  []Skip  // ascending in both Field and Version
 
 	synonyms  *synonyms
-	stopTerms []string // StopWords as terms are written; sorted
+	stopTerms []string // StopWords in the form that terms have (see dottedI); sorted
 
 	size       int            // see Size
 	schemaSize int            // size without the synonyms
-	unshared   int            // estimates the memory that it does not share with its previous version
+	unshared   int            // estimated bytes not shared with the previous version of the definition
 	revision   *revisionCache // shared only with definitions of the same stored form
 }
 

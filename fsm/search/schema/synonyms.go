@@ -34,9 +34,11 @@ func groupFirst(a, b *membership) bool {
 // immutable once it is in a Definition. A nil *synonyms is empty.
 type synonyms struct {
 	byTerm, byGroup membershipTree
-	dotted          membershipTree // by term; the memberships whose terms queries write differently, in that form
-	terms           int            // distinct ones
-	size            int            // of the stored commands
+	// dotted repeats the memberships whose terms contain dottedI, with the terms as queries spell them. It is
+	// ordered by term.
+	dotted membershipTree
+	terms  int // number of distinct terms
+	size   int // size of the stored FT.SYNUPDATE commands
 }
 
 // membershipTree is a *btree.BTreeG. The interface spares every importer from compiling the tree's methods again.
@@ -128,7 +130,9 @@ func uvarintSize(n int) int { return (bits.Len(uint(n|1)) + 6) / 7 }
 // commandHeader returns the words before the first term of a group.
 func commandHeader(index string, first *membership) words {
 	header := words{synUpdate, index, first.group}
-	header.addIf(strings.EqualFold(first.term, skipScan), first.term) // the first would be taken for the option
+	// A first term that spells SKIPINITIALSCAN would be parsed as the option. Write it twice, so that the second copy
+	// is parsed as a term.
+	header.addIf(strings.EqualFold(first.term, skipScan), first.term)
 	return header
 }
 
@@ -202,7 +206,8 @@ func (d *Definition) UpdateSynonyms(args [][]byte) (*Definition, error) {
 	return d.UpdateSynonymsAt(feature.Newest, args)
 }
 
-// UpdateSynonymsAt is like UpdateSynonyms, but estimates the memory of the change as a cluster version does.
+// UpdateSynonymsAt is like UpdateSynonyms, but estimates the memory of the change by the rules of the given
+// cluster version.
 func (d *Definition) UpdateSynonymsAt(version uint64, args [][]byte) (*Definition, error) {
 	group, terms, err := parseSynonyms(args)
 	if err != nil {
@@ -222,7 +227,7 @@ func (d *Definition) UpdateSynonymsAt(version uint64, args [][]byte) (*Definitio
 		next.revision = d.revision
 	}
 	if version >= feature.Search810 {
-		const pathBytes = 8 << 10 // the nodes of the trees that one term copies
+		const pathBytes = 8 << 10 // the size of the tree nodes that are copied for each added term
 		next.unshared = min((1+len(terms))*(pathBytes+MaxName), next.unshared)
 	}
 	return &next, nil

@@ -90,7 +90,7 @@ func (w *Words) Text(what string) string {
 func (w *Words) Int(what string, lo, hi int) int {
 	const maxDigits = 20
 	text := w.Text(what)
-	if len(strings.TrimLeft(text, "+-0")) > maxDigits { // Atoi would copy it into its error
+	if len(strings.TrimLeft(text, "+-0")) > maxDigits { // Atoi would copy the long text into its error
 		text = ""
 	}
 	n, err := strconv.Atoi(text)

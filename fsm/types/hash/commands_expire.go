@@ -304,8 +304,8 @@ func parseExpiringFields74(args command.Args) (cond command.ExpireCondition, nam
 // redis/src/t_hash.c:HFE_MAX_ABS_TIME_MSEC.
 const maxFieldTime = 1<<46 - 1
 
-// latestFieldTime returns the latest expiry that a command may name. Valkey has no limit, and an import must accept whatever
-// its source has run.
+// latestFieldTime returns the latest expiry that a command may name. An imported command has no limit, because the
+// source may be Valkey, which has none, and an import must accept whatever its source has run.
 func latestFieldTime(v *keyspace.View) int64 {
 	if v.Imported && v.ClusterVersion >= feature.Redis810 {
 		return math.MaxInt64

@@ -34,7 +34,7 @@ const (
 	errFieldConditions resp.Error = "ERR Multiple condition flags specified"
 )
 
-// Errors of HIMPORT SET. Clients prepare the fieldset again after the first.
+// Errors of HIMPORT SET. After errNoFieldset, client libraries prepare the fieldset again.
 const (
 	errNoFieldset resp.Error = "ERR no such fieldset"
 	errValueCount resp.Error = "ERR value count does not match fieldset field count"

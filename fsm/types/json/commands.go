@@ -33,7 +33,7 @@ func commands() []command.Command {
 	})
 }
 
-// pathsFrom returns Command.ParseMemory for a command in which every step-th argument from the first may be a path.
+// pathsFrom returns Command.ParseMemory for a command that may have paths at args[first], args[first+step] and so on.
 func pathsFrom(first, step int) func(command.Args) int {
 	return func(args command.Args) (bytes int) {
 		for i := first; i < len(args); i += step {
@@ -43,8 +43,8 @@ func pathsFrom(first, step int) func(command.Args) int {
 	}
 }
 
-// pathBeforeValues is Command.ParseMemory for a command with a key, a path and values. The parser of values reserves for
-// itself.
+// pathBeforeValues is Command.ParseMemory for a command with a key, a path and values. It counts only the path, because
+// the JSON parser reserves the memory for the values itself.
 func pathBeforeValues(args command.Args) int {
 	if len(args) <= 3 {
 		return 0

@@ -99,7 +99,8 @@ func restore(t *keyspace.Txn, o *rdb.Object) datatype.Restorer {
 	return datatype.Restorer{Add: add, Done: func() datatype.Value { return &Document{root: parsed.Value} }}
 }
 
-// shorteningPayer returns the second argument of document.ParseCBOR.
+// shorteningPayer returns the pay callback for document.ParseCBOR, or nil if the cluster version does
+// not shorten floats.
 func shorteningPayer(v *keyspace.View) func(steps int) bool {
 	if v.ClusterVersion < feature.ShortFloats {
 		return nil

@@ -195,7 +195,8 @@ func (l *List) cutPage(from, to int) *cold.Page {
 	return cmp.Or(l.coldAround(from), l.coldAround(to))
 }
 
-// afterUndo spills the list if a rollback has thawed too much. thawed may be nil, and saved is the former ColdSize.
+// afterUndo spills the list again if rollbacks have brought too much back into memory. thawed is a page that this
+// rollback has loaded, or nil. saved is the list's ColdSize before the rollback.
 func (l *List) afterUndo(thawed *cold.Page, saved int) {
 	if thawed == nil {
 		return
@@ -224,7 +225,8 @@ func (l *List) removeCold(n *node, i int, s *search, limit int) (removed int, ok
 	return 0, false
 }
 
-// filter replaces n, the cold leaf of element i, by one without the matches of s. It reports whether it did.
+// filter replaces n, the cold leaf that holds element i, with a cold leaf that lacks the matches of s. It reads nothing
+// from disk, and reports whether it replaced the leaf.
 func (l *List) filter(n *node, i int, s *search, matches int) bool {
 	kept, v := n.page, s.element
 	if kept.n -= int32(matches); len(v) > maxPacked {

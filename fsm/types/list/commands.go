@@ -169,7 +169,7 @@ type lposOptions struct {
 	many   bool  // COUNT was given
 	count  int64 // 0 means no limit
 	maxLen int64 // maximum number of comparisons; 0 means no limit
-	// unlocated is how many of the first matches may have a wrong index in the result.
+	// unlocated is the number of leading matches whose indexes the caller does not need. They may be -1 in the result.
 	unlocated int
 }
 

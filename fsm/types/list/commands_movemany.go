@@ -169,8 +169,8 @@ func (m moveMany) copyElements(v *keyspace.View, src *List) (elements [][]byte) 
 	return elements
 }
 
-// emit emits the move as a pop and pushes, which a Redis before 8.10 understands. elements are in push order. drained
-// reports whether the pop took all elements.
+// emit records the move's effects as a pop and pushes, which a Redis before 8.10 understands. elements are in push
+// order. drained is set if the pop took all elements.
 func (m moveMany) emit(t *keyspace.Txn, elements [][]byte, drained bool) {
 	if t.Effects() == nil {
 		return
@@ -186,7 +186,8 @@ func (m moveMany) emit(t *keyspace.Txn, elements [][]byte, drained bool) {
 	for _, element := range elements {
 		pushes.Add(element)
 	}
-	if drained && bytes.Equal(m.from, m.to) { // the pop has deleted the replica's key, with its deadline
+	// On a replica, the pop has emptied and so deleted the key. The pushes create it again, but without its deadline.
+	if drained && bytes.Equal(m.from, m.to) {
 		if e, _ := t.Get(m.to); e.ExpireAt() != 0 {
 			t.Effect("PEXPIREAT", m.to, TypeID).Int(t.ByWall(e.ExpireAt()))
 		}

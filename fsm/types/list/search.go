@@ -10,19 +10,20 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// A search looks for the elements that equal one value. It asks each cold leaf for a summary, which the proposer has
-// usually computed in advance, and needs the elements only of the leaves that have a match.
+// A search looks for the elements that equal one value. For a cold leaf it first consults a pageSummary, which the
+// proposing node has usually computed in advance. It loads the elements of a cold leaf only if the leaf has a match.
 type search struct {
 	element []byte
 	last    bool // start at the tail
 	maxLen  int  // the most elements to examine; 0 means no limit
-	// unlocated is how many of the next matches need no index, so that a cold leaf with that many can stay closed.
+	// unlocated is the number of upcoming matches whose indexes the caller does not need. A cold leaf with at most that
+	// many matches is not loaded.
 	unlocated int
 
 	// These are the work of run so far: the elements examined, and the price of long comparisons.
 	examined, steps int
 
-	question cold.Form // zero until a cold leaf needs it
+	question cold.Form // identifies the summaries for this element; zero until a cold leaf needs one
 	copied   string    // see ownElement
 }
 
@@ -40,8 +41,8 @@ func compare(a, b []byte) (equal bool, steps int) {
 	return bigcopy.Equal(a, b), steps
 }
 
-// run calls match with the index of each match, until it returns false. For an unlocated match, the index may be -1, and
-// match must return true.
+// run calls match with the index of each match, until match returns false. For the first s.unlocated matches, the index
+// may be -1, and match must return true.
 func (s *search) run(l *List, match func(i int) bool) {
 	visit := func(have []byte) bool {
 		equal, steps := compare(have, s.element)
@@ -106,7 +107,7 @@ func (s *search) summary(p *cold.Page) pageSummary {
 	return p.Answer(s.form(), s.summarize).(pageSummary)
 }
 
-// summarize is a cold.Decoder.
+// summarize is a cold.Decoder that computes the pageSummary of a stored leaf.
 func (s *search) summarize(part []byte) (any, int) {
 	var summary pageSummary
 	for items, at := pack.Seq(part[1:]), 0; at < len(items); {
@@ -129,7 +130,7 @@ func (s *search) prepare(v *keyspace.View, key []byte, limit int64) func(*cold.H
 	}
 	type candidate struct {
 		page *cold.Page
-		left int64 // the matches that remain to be found after those in the hot leaves before it
+		left int64 // the search ends once cold leaves up to this one have supplied this many matches
 	}
 	var candidates []candidate
 	examined := 0
@@ -164,5 +165,6 @@ func (s *search) prepare(v *keyspace.View, key []byte, limit int64) func(*cold.H
 	}
 }
 
-// maxOpened is the number of matches whose pages a search loads in advance. LREM needs only the page of its last match.
+// maxOpened is the number of leading matches whose pages a search loads in advance. Beyond those, it loads only the
+// page of the last match, which is all that LREM needs.
 const maxOpened = 64

@@ -32,7 +32,7 @@ var declBitField = command.Command{
 		if err != nil {
 			return err
 		}
-		const maxKeyCopies = 128 // that an undo log keeps, one for each write
+		const maxKeyCopies = 128 // an undo log keeps a copy of the key for each write, up to this many
 		if t.ClusterVersion >= feature.ReservedMemory && !t.Memory.Reserve(min(len(ops), maxKeyCopies)*len(args[1])) {
 			return resp.ErrWorkingMemory
 		}

@@ -359,7 +359,9 @@ func (d *deleter) trim(how Trim) int {
 		return Remove
 	}}
 	var groups *groupBounds
-	judge.RemovesAll = func(last ID, entries int) bool { // before the first pending entry, no group is searched
+	// No group refers to an entry before the first pending one, so such entries are removed without
+	// searching the groups.
+	judge.RemovesAll = func(last ID, entries int) bool {
 		if d.refs == nil {
 			d.findGroups()
 		}

@@ -30,7 +30,8 @@ func (o *readOptions) reserveAll(v *keyspace.View, after []ID) {
 	slices.SortStableFunc(order, func(i, j int) int { return bytes.Compare(o.keys[i], o.keys[j]) })
 	sameKey := func(i, j int) bool { return bytes.Equal(o.keys[i], o.keys[j]) }
 	if o.quota != nil && len(slices.CompactFunc(slices.Clone(order), sameKey)) == len(order) {
-		dry := o.dryRun() // no mention depends on another, except through the quota
+		// The keys are distinct, so the streams affect each other only through the quota. One dry run covers them all.
+		dry := o.dryRun()
 		for i, key := range o.keys {
 			dry.reserve(v, key, after[i], ID{})
 		}
@@ -46,7 +47,7 @@ func (o *readOptions) reserveAll(v *keyspace.View, after []ID) {
 	}
 }
 
-// dryRun returns a copy of o whose quota reserve may use up.
+// dryRun returns a copy of o with its own quota, so that reserve can use up that quota without affecting the real read.
 func (o *readOptions) dryRun() readOptions {
 	dry := *o
 	dry.quota = o.quota.clone()

@@ -118,7 +118,9 @@ func parseReadOptions(args command.Args, group bool, maxTimeout int64, version u
 		o.count = o.maxCount
 	}
 	if most := o.maxSize/int64(minEntryBytes) + 1; o.maxSize > 0 && (o.count == 0 || most < o.count) {
-		o.count = most // so that estimates and preloads need not know the size
+		// No more entries can fit into MAXSIZE. With that bound as the count, estimates and preloads
+		// can ignore MAXSIZE.
+		o.count = most
 	}
 	return o, nil
 }

@@ -17,7 +17,7 @@ var outlineQuestion = cold.Question(nil)
 
 func outlineOf(r *run) outline { return r.Page.Answer(outlineQuestion, makeOutline).(outline) }
 
-// makeOutline is a cold.Decoder.
+// makeOutline is a cold.Decoder that computes the outline of a stored run.
 func makeOutline(stored []byte) (any, int) {
 	var p coldPage
 	_ = eachInRun(stored, p.add)
@@ -57,10 +57,10 @@ func (o outline) entries(yield func(*outlinedEntry) bool) {
 	}
 }
 
-// filtered returns a run with those entries of r whose verdict is Keep, of which there must be one. It has only their
-// nodes. It reads no page, and returns nil if that is not possible.
+// filtered returns a run with only those entries of r whose verdict is Keep, and the nodes that hold them. At least one
+// verdict must be Keep. filtered uses only the outline of r, and returns nil if the run cannot be derived from that.
 func filtered(r *run, verdicts []Verdict) *run {
-	if r.Summary.hasEdgeItem { // which entry has it is unknown
+	if r.Summary.hasEdgeItem { // the outline does not say which entry has the item; see Stream.hasEdgeItem
 		return nil
 	}
 	kept, size, i, lastNode := new(run), 0, 0, -1

@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
-// This file implements Command.Preloads for the commands whose entries may each be in another run.
+// This file implements Command.Preloads for the commands that may use entries from many different cold runs.
 
 // preloader adds the runs of some entries to the reads of a View.
 type preloader struct {
@@ -34,7 +34,8 @@ func (p *preloader) add(r *run) bool {
 	return p.v.Steps < maxPreloadedIDs && !p.v.Cold.Full()
 }
 
-// pending returns a callback for a walk over pending entries, which ends after n of them.
+// pending returns a callback for a walk over pending entries. The callback adds the run of each entry, and ends the
+// walk after n entries.
 func (p *preloader) pending(n int64) func(Pending) bool {
 	return func(entry Pending) bool {
 		n--
@@ -42,7 +43,8 @@ func (p *preloader) pending(n int64) func(Pending) bool {
 	}
 }
 
-// preloadsIDs is for a command that lists IDs after its key. Other arguments rarely look like the ID of an entry.
+// preloadsIDs is Command.Preloads for a command that lists IDs after its key. It does not parse the options, but tries
+// every argument as an ID. Other arguments rarely look like an ID, and a mistake only loads a run needlessly.
 func preloadsIDs(v *keyspace.View, args command.Args, _ bool) func(*cold.Hold) {
 	p, more := newPreloader(v, args[1])
 	for i := 2; more && i < len(args); i++ {

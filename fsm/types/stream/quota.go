@@ -50,8 +50,8 @@ func (q *quota) beginStream(key []byte) {
 	}
 }
 
-// take reports whether the reply may have e as its next entry, and deducts it. The first entry always fits. e has no
-// fields if it was deleted.
+// take reports whether e fits into the reply as its next entry, and if so deducts e from the quota. The first entry
+// always fits. For a deleted entry, e has no fields.
 func (q *quota) take(e Entry, claims bool) bool {
 	if q == nil {
 		return true

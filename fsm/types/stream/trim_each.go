@@ -21,8 +21,9 @@ const (
 // A Judge decides which entries TrimEach removes. It may modify only the stream's groups.
 type Judge struct {
 	Entry func(ID) Verdict
-	// RemovesAll, if set, is offered the next entries, up to the ID last, so that they need not be read from disk. If it
-	// reports true, it must have had the effect of a call of Entry for each, and all are removed.
+	// RemovesAll, if set, decides on the next entries at once, so that they need not be read from disk. It gets the
+	// last ID and the number of those entries. If it reports true, they are all removed without calls of Entry, so
+	// RemovesAll must have had the side effects of those calls.
 	RemovesAll func(last ID, entries int) bool
 }
 
@@ -40,7 +41,7 @@ type trimmer struct {
 	Trim
 	s                *Stream
 	judge            Judge
-	decided          []Verdict // for the next entries, which the judge has seen already
+	decided          []Verdict // verdicts that the judge has already given for the next entries
 	removed, visited int
 }
 
@@ -83,7 +84,8 @@ func (w *trimmer) covers(last ID, entries int) bool {
 	return w.ByID && last.Less(w.MinID) || !w.ByID && uint64(w.s.Len()-entries) >= w.MaxLen
 }
 
-// nodeFrom is like Stream.nodeFrom, but first handles the runs that need not be thawed. It returns the tail unless ok is set.
+// nodeFrom is like Stream.nodeFrom, but first trims the cold runs that can be trimmed without thawing them. If ok is
+// false, there is no next ID, and nodeFrom returns the tail.
 func (w *trimmer) nodeFrom(from ID, ok bool) (n node, isTail bool) {
 	for ok {
 		r := w.s.runAt(from)
@@ -110,8 +112,8 @@ func (s *Stream) runAt(from ID) (first *run) {
 	return first
 }
 
-// trimRun trims all entries of a run without thawing it, and reports whether it did. Otherwise it may have added to
-// w.decided.
+// trimRun trims all entries of a run without thawing it, and reports whether it did. After a false result, w.decided
+// holds any verdicts that the judge has given, so that it is not asked about an entry twice.
 func (w *trimmer) trimRun(r *run) bool {
 	if len(w.decided) > 0 || !w.covers(r.Summary.maxLast, r.Items) || w.Limit > 0 && w.removed+r.Items > w.Limit {
 		return false
@@ -196,7 +198,8 @@ func (w *trimmer) decide(id ID) Verdict {
 	return verdict
 }
 
-// groupBounds describes what all groups of a stream need.
+// groupBounds summarizes all consumer groups of a stream: their lowest pending ID, their lowest last-delivered ID, and
+// their total number of pending entries.
 type groupBounds struct {
 	firstPending, minDelivered ID // MaxID if there is none
 	pending                    int
@@ -215,8 +218,8 @@ func (s *Stream) groupBounds() groupBounds {
 	return b
 }
 
-// preloadsToTrim returns Command.Preloads for XADD or XTRIM. With DELREF or ACKED, they need the IDs of the runs from the first
-// pending entry on.
+// preloadsToTrim returns Command.Preloads for XADD or XTRIM. With DELREF or ACKED, trimming checks each ID against the
+// groups, so it needs the outlines of the runs from the first pending entry on.
 func preloadsToTrim(xadd bool) func(*keyspace.View, command.Args, bool) func(*cold.Hold) {
 	return func(v *keyspace.View, args command.Args, inTransaction bool) func(*cold.Hold) {
 		s, ok := keyspace.FindPaged[*Stream](v, args[1])
@@ -259,7 +262,7 @@ func (s *Stream) pagesToList(t Trim, keeps, inTransaction bool) (pages []*cold.P
 			break
 		}
 		referenced := !r.Summary.lastEntry.Less(groups.firstPending)
-		if referenced && keeps { // later entries go in place of the kept ones
+		if referenced && keeps { // kept entries do not count, so as many later entries may be removed instead
 			left, groups.pending = left+groups.pending, 0
 		}
 		if referenced || inTransaction {

@@ -112,8 +112,9 @@ const (
 	minTrimChunks = 2 // more than the one chunk that the caller adds, so that a backlog shrinks
 )
 
-// trim drops the chunks that are older than the retention. If a late sample can still reach a chunk's bucket, the rules
-// first aggregate that chunk. trim leaves a large backlog of such chunks to later calls.
+// trim drops the chunks that are older than the retention. If a late sample can still fall into the same bucket as a
+// chunk, the compaction rules first aggregate that chunk, so that they can recompute the bucket. That work is limited
+// for each call, and later calls drop the remaining chunks.
 func (s *Series) trim(v *keyspace.View) {
 	oldest, rules := s.retained(allTime).from, s.rules()
 	horizon := oldest

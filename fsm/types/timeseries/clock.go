@@ -10,8 +10,8 @@ import (
 // Limits on the times for *, in milliseconds. Changing them requires a new cluster version.
 const (
 	maxBackdating = 10_000 // how much older than its log entry a sample may be
-	minLead       = 10     // how far a series may run ahead of the clock; the time that the command has waited is added
-	maxLead       = 1000   // caps that sum
+	minLead       = 10     // how far a series may run ahead of the clock, plus the time that the command has waited
+	maxLead       = 1000   // caps minLead plus that waiting time
 )
 
 // sampleClock describes the last command that appended a sample with the timestamp *. See DESIGN.md.
@@ -22,7 +22,8 @@ type sampleClock struct {
 	newest  bool   // no sample with an explicit timestamp has been appended since
 }
 
-// now returns the time for a *, and the clock that the series has once it stores that sample.
+// now returns the timestamp for a sample that is added with *. It also returns the new value of s.clock, which the
+// caller sets if it appends the sample.
 func (s *Series) now(v *keyspace.View) (int64, sampleClock) {
 	if v.ClusterVersion < feature.Series810 || v.Imported || v.Arrival == nil {
 		return v.Wall(), sampleClock{}
@@ -33,7 +34,8 @@ func (s *Series) now(v *keyspace.View) (int64, sampleClock) {
 	}
 	age := min(max(v.Wall()-arrived, 0), maxBackdating)
 	time, next := v.Wall()-age, sampleClock{arrived, v.Now() - age, uint32(v.Arrival.Unit), true}
-	if s.count == 0 || s.head.Last > v.Wall() && !s.clock.newest { // as in Redis, a client's time may be in the future
+	// The newest sample has an explicit timestamp in the future. As in Redis, * is not raised above that timestamp.
+	if s.count == 0 || s.head.Last > v.Wall() && !s.clock.newest {
 		return time, next
 	}
 	last, c := s.head.Last, s.clock

@@ -40,7 +40,8 @@ func edit(t *keyspace.Txn, key []byte) (*Series, error) {
 	return seriesOrError(keyspace.Edit[*Series](t, key))
 }
 
-// seriesOrError converts the result of a lookup, in which a missing key or another type is an error.
+// seriesOrError converts the result of a lookup for a command that needs an existing series. It returns an error if the
+// key is missing or has another type.
 func seriesOrError(s *Series, exists bool, err error) (*Series, error) {
 	switch {
 	case err != nil:

@@ -211,8 +211,8 @@ func parseMRange(v *keyspace.View, args command.Args, reverse bool) (q *query, e
 	return q, err
 }
 
-// cutExcludeEmpty returns args without EXCLUDEEMPTY, which may stand before or after the filters, unless it is the label
-// of GROUPBY.
+// cutExcludeEmpty returns args without the option EXCLUDEEMPTY, which may come before or after the filters. Directly
+// after GROUPBY, the word is a label and stays.
 func cutExcludeEmpty(args command.Args) (rest command.Args, found bool) {
 	at := 3 + option(args[3:], "EXCLUDEEMPTY")
 	if at < 3 || command.Is(args[at-1], "GROUPBY") {

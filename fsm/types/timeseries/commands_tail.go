@@ -46,8 +46,8 @@ type tail struct {
 	minCount, maxCount int64
 }
 
-// Resolve puts one of these bytes before the timestamp. A resolved call returns the samples that it finds, even if they
-// are too few.
+// When a call blocks, Resolve puts one of these bytes before its timestamp. A call in that form returns the samples
+// that it finds even if they are too few, which is the reply at a timeout.
 const (
 	awaitsKey     = '?' // the key did not exist
 	awaitsSamples = '>' // the key existed, so its removal ends the wait

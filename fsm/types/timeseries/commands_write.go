@@ -102,8 +102,8 @@ func (c *compaction) addAlone(x *sample, p policy) (int64, error) {
 	return c.add(x, p)
 }
 
-// add stores a sample in the source, unless that ignores it, and applies the rules. It replaces an autoTime in x, and returns
-// the time for the reply.
+// add stores a sample in the source series and applies the compaction rules, unless the IGNORE setting drops the
+// sample. If x.Time is autoTime, add sets it to the actual time. It returns the time for the reply.
 func (c *compaction) add(x *sample, p policy) (int64, error) {
 	s, v := c.source, &c.txn.View
 	auto, clock := x.Time == autoTime, s.clock

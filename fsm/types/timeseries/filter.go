@@ -22,7 +22,8 @@ type condition struct {
 // isMatcher reports whether the label index can list the series that meet c.
 func (c *condition) isMatcher() bool { return !c.anyValue && !c.negated }
 
-// filterMemory is Command.ParseMemory for a query. A list exists twice while it grows.
+// filterMemory is Command.ParseMemory for a query. Each value of a list counts twice, because the old and the new slice
+// both exist while the list grows.
 func filterMemory(args command.Args) (n int) {
 	for _, arg := range args {
 		n += 2 * command.SliceBytes * bytes.Count(arg, []byte(","))
@@ -81,8 +82,8 @@ func nextField(text []byte, separators string) (field, rest []byte) {
 	return text, nil
 }
 
-// parseList parses what follows an opening parenthesis. It drops duplicates before the list grows, because a log entry
-// below feature.ReservedMemory cannot be refused.
+// parseList parses the list of values that follows an opening parenthesis. It drops duplicates before it grows a long
+// slice. That saves memory in log entries below feature.ReservedMemory, which cannot be refused for lack of it.
 func parseList(text []byte) (values [][]byte, ok bool) {
 	const short = 1 << 14
 	if text, ok = bytes.CutSuffix(text, []byte(")")); !ok || len(text) == 0 {

@@ -21,7 +21,7 @@ type query struct {
 	filter filter // nil only if TS.QUERYLABELS has none
 	rangeOptions
 
-	label        []byte // whose values TS.QUERYLABELS lists
+	label        []byte // the label whose values TS.QUERYLABELS lists
 	excludeEmpty bool
 	withLabels   bool
 	selected     [][]byte
@@ -159,7 +159,7 @@ func (q *query) reply(v *keyspace.View, results []result, w *resp.Writer) error 
 	slices.SortFunc(results, func(a, b result) int { return bytes.Compare(a.key, b.key) })
 	switch {
 	case q.listsWords():
-		results = distinctKeys(v, results) // several groups may have a word
+		results = distinctKeys(v, results) // several groups may have returned the same name or value
 		fallthrough
 	case q.form == keysOnly:
 		w.Set(len(results))

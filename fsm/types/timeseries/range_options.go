@@ -53,7 +53,7 @@ func (o *rangeOptions) width() int { return max(len(o.Kinds), 1) }
 
 // parseRange parses a call whose range begins at the given position. It checks the options in Redis's order.
 func parseRange(v *keyspace.View, args command.Args, at int) (o rangeOptions, err error) {
-	if at > 1 && v.ClusterVersion >= feature.Series810 { // a key is no option, whatever its name
+	if at > 1 && v.ClusterVersion >= feature.Series810 { // drop the keys, so that none is mistaken for an option
 		args, at = slices.Concat(args[:1], args[at:]), 1
 	}
 	o = rangeOptions{period: allTime, latest: option(args, "LATEST") > 0}

@@ -71,7 +71,7 @@ func (r *reader) nearest(p period, reverse bool) (x sample, ok bool) {
 	return x, ok
 }
 
-// numberInChunk is like nearest for a sample that is not NaN. It gives up after one chunk.
+// numberInChunk is like nearest, but skips samples that are NaN. It searches only one chunk.
 func (r *reader) numberInChunk(p period, reverse bool) (x sample, ok bool) {
 	r.scan(p, reverse, func(samples []sample) bool {
 		for _, each := range samples {
@@ -110,7 +110,8 @@ type side struct {
 	found []sample // the result for at
 }
 
-// find returns the nearest two samples from a time on that are not NaN, and pass the filter.
+// find returns the two samples nearest to time on this side that are not NaN and pass the filter. A sample at
+// time itself counts.
 func (s *side) find(time int64) []sample {
 	var found, farther []sample
 	switch {

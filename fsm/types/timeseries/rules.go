@@ -18,19 +18,20 @@ type rule struct {
 	history
 }
 
-// history holds what lets a rule compute a bucket again without all of its samples. It is zero below feature.Series810.
+// history is the saved state with which a rule recomputes a bucket without reading all of its samples. It is zero below
+// feature.Series810.
 type history struct {
 	// previous is the open bucket without the source's newest sample. Its Kind is 0 if it is unknown.
 	previous aggregate.State
 	// trimmed holds the samples that the retention has dropped from the bucket at trimmedStart. Its Kind is 0 if there are none.
 	trimmed      aggregate.State
 	trimmedStart int64
-	// recomputed is set if the open bucket was computed again, so that a Redis replica may have another result.
+	// recomputed is set if the open bucket was recomputed. A Redis replica may then have a different result for it.
 	recomputed bool
 }
 
-// exact reports whether rules avoid the faults of RedisTimeSeries. An import reproduces those faults, because it must reach
-// the state of its source.
+// exact reports whether compaction rules compute correct results, instead of reproducing the bugs of RedisTimeSeries.
+// An import reproduces those bugs, because it must reach the same state as its source.
 func exact(v *keyspace.View) bool { return v.ClusterVersion >= feature.Series810 && !v.Imported }
 
 const notStarted = -1
@@ -72,14 +73,15 @@ type correction struct {
 	removed bool
 }
 
-// correct records that the destination's sample at a time is now as given.
+// correct records a correction: the rule's destination now has the sample x or, if removed is set, no sample at x.Time.
 func (c *compaction) correct(r *rule, x sample, removed bool) {
 	if c.txn.Effects() != nil {
 		c.corrections = append(c.corrections, correction{r.dest, x, removed})
 	}
 }
 
-// emitCorrections must follow the effect of the command itself.
+// emitCorrections emits the recorded corrections as TS.ADD and TS.DEL effects. It must be called after the command has
+// emitted its own effect.
 func (c *compaction) emitCorrections() {
 	for _, fix := range c.corrections {
 		switch x := fix.x; {
@@ -155,8 +157,8 @@ func (c *compaction) inserted(time int64) {
 	}
 }
 
-// replaceNewest follows a new value of the newest sample, which is in the open bucket b. It reads the bucket only if the
-// rule does not know its previous state.
+// replaceNewest updates a rule after the source's newest sample, which is in the open bucket b, has got a new value. It
+// reads the bucket's samples only if r.previous is unknown.
 func (c *compaction) replaceNewest(r *rule, b period) {
 	x := c.source.head.LastSample()
 	if c.txn.Spend(appendSteps); r.previous.Kind == 0 {
@@ -171,7 +173,8 @@ func (c *compaction) deleted(p period, newest int64) {
 	rules := c.dropStaleRules()
 	for i := range rules {
 		r := &rules[i]
-		if r.trimmed.Kind != 0 && p.from <= r.bucket(r.trimmedStart).to && p.to >= r.trimmedStart { // the retention was raised
+		// The deletion overlaps the bucket of r.trimmed, which is possible only after the retention was raised.
+		if r.trimmed.Kind != 0 && p.from <= r.bucket(r.trimmedStart).to && p.to >= r.trimmedStart {
 			r.trimmed, r.trimmedStart = aggregate.State{}, 0
 		}
 		open, first, last := r.bucket(newest), r.bucket(p.from), r.bucket(p.to)
@@ -241,7 +244,7 @@ func (c *compaction) rewrite(r *rule, b period) bool {
 type computed struct {
 	aggregate.State
 	found   bool // the bucket has samples, even if the aggregator skips them all
-	differs bool // the module may get another result
+	differs bool // RedisTimeSeries may compute a different result
 }
 
 // compute aggregates the samples of a bucket up to a time. If exact is false, it follows RedisTimeSeries: it omits the

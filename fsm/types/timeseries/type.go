@@ -75,7 +75,8 @@ type tracking struct {
 // seriesOverhead is about the memory of a Series.
 const seriesOverhead = 208
 
-// The memory of a Series and of a rule that Size omits, because it must not differ from that of earlier cluster versions.
+// These are the bytes of a Series and of a rule that only Overhead counts. Size omits them, because its result must be
+// the same as in earlier cluster versions.
 const uncountedHeader, uncountedRule = 32, 192
 
 // touch saves the fields of s in the undo log. The table logs its own changes.

@@ -99,7 +99,8 @@ func (b *Builder) Table() *Table {
 	return &Table{root: level[0], size: b.size}
 }
 
-// Resume is the inverse of Table. b must be empty, and t must not be used afterwards.
+// Resume undoes Table: it moves the records of t back into b, so that more can be added. b must be empty, and t must
+// not be used afterwards.
 func (b *Builder) Resume(t *Table) {
 	t.root.eachLeaf(sortKey{}, func(n *node) bool {
 		if n.n > 0 {

@@ -44,7 +44,7 @@ const (
 	samplesPerPass = 4096
 )
 
-// IndexMemory returns about what Build allocates for records whose keys and data have the given total length.
+// IndexMemory estimates the bytes that Build allocates for records whose keys and data have the given total length.
 func IndexMemory(records, length int) int {
 	const entrySize = 16
 	return length + records*(slotSize+recordSize(0, 0)) + records*entrySize/passesFor(records)

@@ -70,7 +70,9 @@ func mergeDense(row, other *[rowSize]byte) {
 
 // countDense estimates the cardinality of dense registers.
 func countDense(row []byte) uint64 {
-	var counts [4][64]uint32 // adjacent registers often have equal ranks, and would wait for a single counter
+	// Adjacent registers often have equal ranks. With a single histogram, each increment would wait for the previous
+	// one, so there are four.
+	var counts [4][64]uint32
 	for ; len(row) >= 3; row = row[3:] {
 		v := uint(row[0]) | uint(row[1])<<8 | uint(row[2])<<16
 		counts[0][v&63]++

@@ -7,7 +7,7 @@ import (
 
 // Union accumulates the per-register maximum of several HyperLogLogs. The zero value is empty.
 type Union struct {
-	row   [rowSize + 2]byte // the dense registers, padded so that a load may pass the last register
+	row   [rowSize + 2]byte // the dense registers, padded so that an 8-byte load may read past the end
 	dense bool              // an input was dense
 	added [64]int           // the change in the number of registers of each rank; valid unless dense is set
 }

@@ -44,8 +44,8 @@ type queue struct {
 // A Runner runs the commands of waiters.
 type Runner interface {
 	Txn(db int) *keyspace.Txn
-	// MayRetry reports whether the group may use the keys of a blocked command now, and has memory for its reply. A command
-	// with a minimum must also have enough data.
+	// MayRetry reports whether the group may use the keys of a blocked command now, and has memory for its reply. If
+	// the command waits for a minimum amount of data, that much must be there too.
 	MayRetry(p *entry.Proposal, w *command.Wait) bool
 	// Retry runs a blocked command again, and reports whether it found no data.
 	Retry(p *entry.Proposal, w *resp.Writer) (empty bool)

@@ -92,8 +92,8 @@ func (b *EntryUsage) Begin(deferrable bool) bool {
 	return true
 }
 
-// mustSpill reports whether the entry has taken half of the free memory in a cluster with data tiering. Values go cold
-// between entries, so its other commands should wait for that instead of getting OOM.
+// mustSpill reports whether the entry has taken half of the free memory in a cluster with data tiering. Values move to
+// disk between entries, so the entry's remaining commands should be deferred to a later entry instead of getting OOM.
 func (b *EntryUsage) mustSpill() bool {
 	const minGrowth = 1 << 20
 	grown := b.bytes - b.startBytes

@@ -100,10 +100,11 @@ func (b *EntryUsage) FreeForDefinitions(size int64) int64 {
 	return b.limits.Capacity - b.keys.Bytes() - (size - b.limits.Definitions)
 }
 
-// PaceDefinitions is called after a command that may have changed the scripts, libraries or search catalog, with their new
-// size. In a cache, it ends the entry once they have taken a quarter of the free memory, so that the next entry evicts keys.
+// PaceDefinitions is called after a command that may have changed the scripts, libraries or search catalog, with their
+// new size. If the policy allows eviction, it ends the entry once their growth has taken a quarter of the free memory,
+// so that the next entry can evict keys.
 func (b *EntryUsage) PaceDefinitions(size int64) {
-	const minGrowth = 64 << 10 // EVAL's cache fluctuates
+	const minGrowth = 64 << 10 // smaller growth is ignored, because the size of EVAL's script cache fluctuates
 	grown := size - b.limits.Definitions
 	if grown >= minGrowth && b.limits.Evicts && b.version >= feature.ReservedMemory && b.LimitsMemory() && 3*grown > b.FreeForDefinitions(size) {
 		b.mustEvict = true

@@ -65,7 +65,7 @@ type ColdUses struct {
 	// MaxThaw is the entry's ThawLimit.
 	MaxThaw int64
 
-	paid       keySet // the large values and the queues, which an entry pays for only once
+	paid       keySet // the large values and the queues already charged; an entry pays for each only once
 	thawed     int64  // counts against MaxThaw
 	thawedKeys keySet
 }
@@ -116,8 +116,9 @@ func (u *ColdUses) Steps(c *Command, v *keyspace.View, args [][]byte) (steps int
 // ErrNoThaw rejects a write for which Thaw has reported false.
 const ErrNoThaw resp.LimitError = "OOM a node has neither the memory nor the disk space to change a cold value; delete keys or free disk space"
 
-// Thaw counts the values that a write may bring back into memory against MaxThaw, and reports whether they fit. inUnit is
-// set if there is an undo log, which needs even a value that only gets a deadline.
+// Thaw counts the values that a write may bring back into memory against MaxThaw, and reports whether they fit.
+// inUnit is set in a transaction or script with an undo log. That log may need the old value even if the write only
+// sets a deadline.
 func (u *ColdUses) Thaw(c *Command, v *keyspace.View, args [][]byte, inUnit bool) bool {
 	usesValues := c.UsesValues(args)
 	if !usesValues && (!inUnit || c.OnlyDeletes) {
@@ -126,10 +127,12 @@ func (u *ColdUses) Thaw(c *Command, v *keyspace.View, args [][]byte, inUnit bool
 	keys, _ := spec.Keys(nil, c.Spec(), args)
 	for _, k := range keys {
 		bytes, may := v.ColdCost(args[k.Pos])
-		if bytes == 0 { // it has pages
+		// ColdCost reports 0 for a value that goes cold in pages. Assume that the write thaws two pages.
+		if bytes == 0 {
 			bytes = 2 * cold.PageSize
 		}
-		mayBeInline := bytes <= 2*keyspace.InlineMax // the undo log shares any other value
+		// The undo log copies an inline value, so that value must be loaded. It only points to any other value.
+		mayBeInline := bytes <= 2*keyspace.InlineMax
 		if !may || !usesValues && !mayBeInline || u.thawedKeys.has(v.DB(), args[k.Pos]) {
 			continue
 		}
@@ -145,5 +148,6 @@ func (u *ColdUses) Thaw(c *Command, v *keyspace.View, args [][]byte, inUnit bool
 // Spent reports whether MaxThaw is set, and has no room left for the largest value.
 func (u *ColdUses) Spent() bool { return u.MaxThaw != 0 && u.thawed+cold.MaxSize > u.MaxThaw }
 
-// Defers reports whether the entry's remaining commands should wait for the limit of the next entry.
+// Defers reports whether the entry's remaining commands should be deferred, because the entry has used up MaxThaw. The
+// next entry comes with a new limit.
 func (u *ColdUses) Defers() bool { return u.thawed != 0 && u.Spent() }

@@ -12,8 +12,8 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// fieldsetTable holds the commands that change a script's fieldsets. As in Redis, a script starts without fieldsets, and
-// its caller does not get them.
+// fieldsetTable holds the commands that change a script's fieldsets. As in Redis, a script starts without fieldsets,
+// and those that it defines are not visible to the calling connection.
 var fieldsetTable = sync.OnceValue(func() *spec.Table[connCommand] {
 	var list []connCommand
 	for _, decl := range fieldset.Commands() {

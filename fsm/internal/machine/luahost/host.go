@@ -42,7 +42,7 @@ type host struct {
 	wrote     bool
 	written   int   // bytes of writes and messages charged so far
 	published int   // bytes of published messages
-	refusal   error // why the latest command that was not allowed has not run
+	refusal   error // the error, such as OOM, with which a command of the script was last refused
 	fieldsets fieldset.Table
 
 	// These caches are reused across scripts.
@@ -150,8 +150,8 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 	return m.Step(v.Steps)
 }
 
-// passesOnRefusal reports whether a script that has failed with the given text has only passed on the refusal of a
-// command, such as OOM, and has not written.
+// passesOnRefusal reports whether failure, the error text of a script, merely repeats the error with which one of its
+// commands was refused, such as OOM. It reports false if the script has written.
 func (h *host) passesOnRefusal(failure string) bool {
 	return !h.wrote && h.refusal != nil && strings.HasPrefix(failure, h.refusal.Error())
 }

@@ -98,8 +98,9 @@ func (h *host) chargeWrites(m *lua.Meter) error {
 	return m.Step((h.written - before) / budget.BytesPerStep)
 }
 
-// chargeKeyNames counts the long keys of a write against the capacity. A node with observers keeps copies of the key for
-// each write until the entry ends, and a script can repeat a key that its request has only once.
+// chargeKeyNames counts the long keys of a write against the capacity. A node with observers keeps copies of the key
+// for each write until the entry ends. The size of the request does not bound those copies, because a script can write
+// to the same key any number of times.
 func (h *host) chargeKeyNames(c *dispatch.Command, args [][]byte) {
 	const shortKey, copies = 128, 3 // an event, a notification and a signal
 	if h.Version < feature.ReservedMemory || !slices.ContainsFunc(args, func(arg []byte) bool { return len(arg) > shortKey }) {

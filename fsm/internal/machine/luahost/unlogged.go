@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/script"
 )
 
-// Limits of Unlogged, which starts over when it reaches one of them.
+// Limits of Unlogged, which drops all its sources when it reaches either limit.
 const (
 	maxUnlogged      = 500
 	maxUnloggedBytes = 2 * script.MaxSource

@@ -99,8 +99,8 @@ func (c *Call) Session(seed uint64, w *resp.Writer) error {
 	return nil
 }
 
-// replyLimit returns the size that the stored replies may have after the call. A shortage only stops their growth: it may
-// be brief, and a dropped reply is lost.
+// replyLimit returns the total size that the stored replies may have after the call. The result is never below their
+// current size: a shortage of memory may be brief, but a dropped reply is lost permanently.
 func (c *Call) replyLimit() int64 {
 	const minShareDivisor = 4
 	return max(c.Allowance-c.Store.PinnedBytes(), c.Allowance/minShareDivisor, c.Store.ReplyBytes())

@@ -23,7 +23,7 @@ type Runner struct {
 	recorder resp.Writer
 	// A transaction drops no stored reply before its last command, so that its attempts stay valid.
 	untrimmed []uint64 // the sessions that it has used
-	limit     int64    // Call.replyLimit before it used the first
+	limit     int64    // Call.replyLimit before the transaction used its first session
 	// replyBytes counts the replies stored since the entry began or a transaction ended. It caps what the
 	// next transaction stores, so it is replicated behavior.
 	replyBytes int

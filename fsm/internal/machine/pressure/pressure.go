@@ -37,7 +37,7 @@ type Reads interface {
 type SnapshotGuard struct {
 	Heap  workmem.Heap // may be nil
 	Reads Reads
-	// AfterCall is for a logged script to call after each of its writes.
+	// AfterCall is the callback that a logged script invokes after each of its writes.
 	AfterCall func()
 
 	writes int   // since the last check

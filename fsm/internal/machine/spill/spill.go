@@ -1,6 +1,7 @@
 // Package spill keeps the data in a node's memory within a budget, by making the values that were written longest ago
-// cold. It lends a part of that budget to the cache if reads need it more. It also reclaims the disk space of
-// cold values that were overwritten or deleted. It changes nothing that a command or a snapshot can observe.
+// cold. It lends a part of that budget to the cache of cold values when reads need the memory more than writes do. It
+// also reclaims the disk space of cold values that were overwritten or deleted. It changes nothing that a command or a
+// snapshot can observe.
 package spill
 
 import (
@@ -43,7 +44,7 @@ type Spiller struct {
 	hot, coldBytes, coldKeys, thawed atomic.Int64
 	// floor is the hot data that the last pass to try all values could not free, and so what cannot go cold. It is 0 otherwise.
 	floor atomic.Int64
-	// indexedFloor is the same for a pass that has left the indexed documents in memory.
+	// indexedFloor is like floor, for a pass that has left the documents of search indexes in memory.
 	indexedFloor atomic.Int64
 	capacity     atomic.Int64    // see SetCapacity
 	catalog      *schema.Catalog // as of the last Publish; only the writer uses it
@@ -113,7 +114,7 @@ type Stats struct {
 	Enabled   bool
 	Keys      int64 // that have a cold value or cold pages
 	Bytes     int64 // the part of the keyspace's size that is not in memory
-	Pinned    int64 // the data that cannot go cold, if that exceeds the budget; otherwise 0
+	Pinned    int64 // bytes that cannot go cold, if they exceed the budget; otherwise 0
 	FileBytes int64
 	Held      int64 // the part of FileBytes that only open snapshots and reads still use
 	// ReservedCache is the part of CacheBytes that hot data cannot take back.
@@ -158,8 +159,9 @@ func (sp *Spiller) budget() int64 {
 	return sp.fullBudget()
 }
 
-// fullBudget returns the configured budget, or less if the node would be full before Apply waits for the spilling. Writers
-// would then get OOM instead of being slowed.
+// fullBudget returns the configured budget, capped at two thirds of the capacity. Apply waits for the spilling only
+// once the hot data is well over the budget. Without the cap, the node could be full before that, and writers would get
+// OOM instead of being slowed.
 func (sp *Spiller) fullBudget() int64 {
 	if capacity := sp.capacity.Load(); capacity > 0 {
 		return min(sp.tiering.Budget, capacity/3*2)
@@ -167,8 +169,9 @@ func (sp *Spiller) fullBudget() int64 {
 	return sp.tiering.Budget
 }
 
-// SetCapacity sets the hot data at which the node is full. Queries read many documents each, so indexed documents may
-// exceed the budget until the node is nearly full. Before the first call, they go cold like other values.
+// SetCapacity sets the size of the hot data at which the node is full. A search query reads many documents, so indexed
+// documents stay in memory beyond the budget, until the node is nearly full. Before the first call of SetCapacity, they
+// go cold like other values.
 func (sp *Spiller) SetCapacity(bytes int64) { sp.capacity.Store(bytes) }
 
 // indexedBudget returns the hot data above which indexed documents go cold.
@@ -181,8 +184,8 @@ func (sp *Spiller) indexedBudget() int64 {
 	return capacity - capacity/marginDivisor
 }
 
-// target returns the size to which passes reduce the hot data. Writers wait only for the budget, and never for the loan.
-// The caller holds mu.
+// target returns the size to which passes reduce the hot data: the budget less the part that is lent to the cache.
+// Writers are slowed only above the budget itself, so the loan never delays them. The caller holds mu.
 func (sp *Spiller) target() int64 {
 	full := sp.fullBudget()
 	return min(sp.budget(), max(full-sp.loan, full/2))
@@ -197,7 +200,9 @@ func (sp *Spiller) excessAt(hot, budget int64) (excess, step int64) {
 	step = max(budget/stepDivisor, min(budget, minStep))
 	indexed := sp.indexedFloor.Load() + step
 	if limit := sp.indexedBudget(); hot > limit {
-		indexed = min(indexed, limit-2*step) // no memory is left for a lag, so Apply waits at once
+		// The node is nearly full and cannot let the spilling fall behind. Lower the threshold by the two steps that
+		// KeepUp tolerates, so that Apply waits at once.
+		indexed = min(indexed, limit-2*step)
 	}
 	return hot - max(budget, sp.floor.Load()+step, indexed), step
 }
@@ -214,8 +219,8 @@ func (sp *Spiller) KeepUp() {
 	}
 }
 
-// Throttle is called before a write that brings values back into memory is proposed. It works like KeepUp, but starts
-// earlier, so that a slow disk delays those writes and not all others.
+// Throttle is called before proposing a write that brings values back into memory. It is like KeepUp, but waits at a
+// smaller excess. A slow disk thus delays such writes before it delays Apply, and with it all other writes.
 func (sp *Spiller) Throttle() { sp.catchUp(1) }
 
 // catchUp spills until the hot data exceeds the budget by at most the given number of steps.
@@ -250,7 +255,8 @@ func (sp *Spiller) Run(ctx context.Context) {
 // Step does about a megabyte of work, and reports whether there was any.
 func (sp *Spiller) Step() bool { return sp.stepIf(func() bool { return true }) }
 
-// stepIf is like Step, but does nothing unless the step is still needed once it is the caller's turn.
+// stepIf is like Step, but does nothing if needed reports false once mu is held. Another goroutine may have done the
+// work in the meantime.
 func (sp *Spiller) stepIf(needed func() bool) bool {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
@@ -300,8 +306,8 @@ func (sp *Spiller) stepIf(needed func() bool) bool {
 	return true
 }
 
-// betweenPasses sizes the cache, and writes the pages that loads and log entries have left. It reports whether the step has
-// done enough work.
+// betweenPasses sizes the cache, and writes the pages that snapshot loads and log entries have left unwritten. It
+// reports whether it wrote derived pages (see cold.Page.Derive), which is enough work for one step.
 func (sp *Spiller) betweenPasses() (wrote bool, err error) {
 	tier := sp.tier.Load()
 	if tier == nil {
@@ -314,7 +320,8 @@ func (sp *Spiller) betweenPasses() (wrote bool, err error) {
 	if err := tier.WritePages(); err != nil {
 		return false, err
 	}
-	if excess, _ := sp.excess(sp.budget()); excess > 0 && sp.keys.Allowed(sp.short.Load()) || sp.room() <= 0 { // writers may wait for a pass
+	// Derived pages can wait if the disk is full, or if a pass is due, because writers may be waiting for that pass.
+	if excess, _ := sp.excess(sp.budget()); excess > 0 && sp.keys.Allowed(sp.short.Load()) || sp.room() <= 0 {
 		return false, nil
 	}
 	return tier.WriteDerived()

@@ -15,8 +15,9 @@ const (
 	exhaustedTimeout = 10 * time.Second
 )
 
-// KeepUpInEntry is like KeepUp for the writer of s, who calls it after each command. If the spilling is far behind or the
-// heap is full, it spills what the latest commands have brought back.
+// KeepUpInEntry is like KeepUp, but runs inside a log entry: the writer of s calls it after each command. If
+// the spilling is far behind or the heap is full, it spills the values that the latest commands have brought
+// back into memory.
 func (sp *Spiller) KeepUpInEntry(s *keyspace.Space) {
 	if recent, _ := s.Thawed(); recent >= int64(cmp.Or(sp.tiering.PageSize, maxThawed)) {
 		sp.spillThawed(s)
@@ -29,7 +30,8 @@ func (sp *Spiller) spillThawed(s *keyspace.Space) {
 	if excess > 2*step && sp.room() > 0 && s.SpillThawed() == nil {
 		return
 	}
-	// A committed entry cannot be refused, so without memory it may even use the disk's reserve.
+	// A committed entry cannot be refused. If the heap is full, spill even into the disk space that is reserved for the
+	// log and the next snapshot.
 	for deadline := time.Now().Add(exhaustedTimeout); !s.Tier().HasMemory(maxThawed); time.Sleep(retryDelay) {
 		err := s.SpillThawed()
 		if err == nil {

@@ -33,7 +33,8 @@ func (u *Unit) Write(c *dispatch.Command, t *keyspace.Txn, args [][]byte, w *res
 	return c.RunWrite(t, args, w)
 }
 
-// addsWhenFull also covers the DenyOOM commands of a script, which Redis allows once the script has written.
+// addsWhenFull is like dispatch.Command.AddsWhenFull, but also reports true for a DenyOOM command in an open unit while
+// the keyspace is full. Redis allows such a command in a script that has already written.
 func (u *Unit) addsWhenFull(c *dispatch.Command, t *keyspace.Txn, args [][]byte) bool {
 	return u.open && u.budget.Full() && budget.NeedOf(c) == budget.NeedsMemory || c.AddsWhenFull(&t.View, args)
 }

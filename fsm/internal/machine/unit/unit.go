@@ -33,7 +33,8 @@ const defaultCopyLimit = 16 << 20
 type Unit struct {
 	// Cold is nil unless the entry limits the values that writes bring back into memory.
 	Cold *dispatch.ColdUses
-	// Overdrawn refuses the writes that would add data even to a full keyspace.
+	// Overdrawn makes Write refuse the writes that normally may add data to a full keyspace; see
+	// entry.Limits.Overdrawn.
 	Overdrawn bool
 
 	state

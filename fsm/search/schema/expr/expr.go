@@ -80,8 +80,9 @@ type Evaluator struct {
 	// AllowMissing makes a missing property false as an operand of && and ||, and makes every comparison with it false,
 	// as in Redis's FILTER of an index. Any other use of a missing property is an error in either mode.
 	AllowMissing bool
-	// ClampOffsets makes substr take an offset before the start of its string for 0. Otherwise the result is empty, as in
-	// Redis. The FILTER of an index sets it, so that a stored index keeps its documents.
+	// ClampOffsets makes substr treat an offset before the start of the string as 0. Otherwise the result is
+	// empty, as in Redis. The FILTER of an index sets ClampOffsets, so that an existing index goes on selecting
+	// the same documents.
 	ClampOffsets bool
 
 	names      []string

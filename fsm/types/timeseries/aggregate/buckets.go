@@ -214,8 +214,8 @@ func (b *Bucketer) emptyResult(i int, start int64) float64 {
 	return math.NaN()
 }
 
-// fillEdge is fill for the buckets at an end of the range. It reports none before the first sample of the series, or after
-// the last.
+// fillEdge is like fill, for the empty buckets at either end of the range. Unless Legacy is set, it omits buckets that
+// lie before the first sample of the whole series or after its last.
 func (b *Bucketer) fillEdge(start int64, n uint64) {
 	if !b.Empty || n == 0 || b.stopped || b.Legacy && !b.weighted {
 		return
