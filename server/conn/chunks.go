@@ -8,8 +8,9 @@ import (
 const (
 	minChunk = 512
 	maxChunk = 64 << 10
-	// maxPooledList is the size of a list above which its chunks are left to the garbage collector. Pooled chunks count as
-	// live memory for one more collection, which would hide that a large backlog is gone.
+	// maxPooledList is the largest list whose freed chunks return to chunkPools. The chunks of a larger list are left
+	// to the garbage collector. Pooled chunks count as live memory for one more collection, so the heap would still
+	// look full after a large backlog is gone.
 	maxPooledList = 2 << 20
 )
 
@@ -24,7 +25,8 @@ type chunk struct {
 	messages int // the bytes of b that are push messages
 }
 
-// newChunk returns an empty chunk for n bytes, or for maxChunk if n is larger. It charges memory before it allocates.
+// newChunk returns an empty chunk with capacity for n bytes, but at most maxChunk. It adds the capacity to the memory
+// gauge before it allocates.
 func newChunk(n int, memory *Gauge) *chunk {
 	class := chunkClass(n)
 	memory.Set(memory.Bytes() + minChunk<<class)
@@ -40,7 +42,7 @@ func (c *chunk) rest() []byte { return c.b[c.consumed:] }
 
 func (c *chunk) unused() []byte { return c.b[len(c.b):cap(c.b)] }
 
-// free ends the use of c, which must not be in a list.
+// free subtracts c from the memory gauge and may recycle it. c must not be in a list.
 func (c *chunk) free(memory *Gauge) {
 	held := memory.Bytes()
 	memory.Set(held - cap(c.b))

@@ -17,7 +17,8 @@ const (
 	handlerTimeout = 3 * time.Minute
 )
 
-// httpStats takes what the Queues of HTTP clients count. INFO reports only the traffic of RESP clients.
+// httpStats receives the counts of the HTTP clients' Queues. Nothing reads it, because INFO reports only the traffic of
+// RESP clients.
 var httpStats stats.Stats
 
 // An HTTPConn is the connection of an HTTP client, whose responses pass through a Queue. A handler therefore finishes,

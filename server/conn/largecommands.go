@@ -11,7 +11,7 @@ var _ request.WaitingSource = (*source)(nil)
 // Client implements request.WaitingSource, so that killing a client ends its wait for memory.
 func (s *source) Client() context.Context { return s.ctx }
 
-// Resume implements request.WaitingSource. A wait for memory is not idle time.
+// Resume implements request.WaitingSource. It restarts the idle timeout, because a wait for memory is not idle time.
 func (s *source) Resume() { (*Reader)(s).received(1) }
 
 // Relayed implements request.WaitingSource.

@@ -10,15 +10,17 @@ import (
 // This file decides how much a Queue may hold, and when its client is disconnected.
 
 const (
-	// A client that keeps reading gets at most paceSize bytes queued, and its next commands wait for it. It counts as
-	// reading until it has accepted nothing for paceTimeout.
+	// A client that keeps reading gets at most paceSize bytes queued. Its next commands wait until it has read more. A
+	// client counts as reading until it has accepted nothing for paceTimeout.
 	paceSize    = 1 << 20
 	paceTimeout = 50 * time.Millisecond
-	// A client that neither reads nor stops sending is stuck while the node has no memory for its replies. After
-	// starvedTimeout, a much larger client is disconnected for it. After deadlockTimeout, it is disconnected itself.
+	// A client that keeps sending but does not read is deadlocked while the node has no memory for its replies. After
+	// starvedTimeout, the node frees memory by disconnecting a much larger client, if there is one. After
+	// deadlockTimeout, it disconnects the deadlocked client.
 	starvedTimeout  = 10 * time.Second
 	deadlockTimeout = time.Minute
-	// A producer checks every pollInterval for free memory. Other waits check every timeoutInterval for their timeouts.
+	// A producer that waits for free memory polls every pollInterval. Other waits check their timeouts every
+	// timeoutInterval.
 	pollInterval    = 100 * time.Millisecond
 	timeoutInterval = time.Second
 )
@@ -47,10 +49,12 @@ var unlimited settings.OutputLimits
 
 func noLimits() *settings.OutputLimits { return &unlimited }
 
-// softLimits records when a Queue has exceeded the soft limits. A time is zero while the Queue is below that limit.
+// softLimits records since when a Queue has exceeded each soft limit of client-output-buffer-limit. A time is zero
+// while the Queue is below that limit.
 type softLimits struct{ replies, messages time.Time }
 
-// awaitCapacityLocked returns how many bytes of replies may be queued now. If none may, it first waits for a while.
+// awaitCapacityLocked returns how many bytes of replies may be queued now. If the Queue is full, it waits briefly and
+// returns 0.
 //
 // Redis runs a client's commands whether or not the client reads. So the Queue of a client that is not reading grows for
 // as long as the node has memory to spare.
@@ -62,7 +66,7 @@ func (q *Queue) awaitCapacityLocked() int {
 	case authenticated && q.memory.Budget.canSpare(q.memory.Bytes()+maxChunk):
 		q.noteGrowthLocked()
 		return maxChunk
-	case q.ready.empty(): // a client that reads makes progress however little memory there is
+	case q.ready.empty(): // always allow some output, so that a client that reads makes progress
 		return LargeBuffer
 	case pacing > 0:
 		q.awaitLocked(pacing)
@@ -70,15 +74,16 @@ func (q *Queue) awaitCapacityLocked() int {
 		return q.unblockSenderLocked()
 	case !authenticated && q.stalledLocked() > deadlockTimeout:
 		q.disconnectLocked(reasonNoLogin)
-	default: // the client can continue whenever it likes
+	default: // not a deadlock: the client only has to read
 		q.awaitClientLocked(pollInterval)
 	}
 	return 0
 }
 
-// unblockSenderLocked is awaitCapacityLocked for a client that has sent more input. Many clients send a whole pipeline
-// before they read, so either that input or its replies must be held. It grows the smaller of the two, which takes at most
-// twice the memory of the better choice.
+// unblockSenderLocked is the part of awaitCapacityLocked for a client that is not reading and has sent more input. Many
+// clients send a whole pipeline before they read, so the node must buffer either that input or its replies. It cannot
+// know which will be smaller in the end, so it grows the buffer that is smaller now. That takes at most twice the
+// memory of the better choice.
 func (q *Queue) unblockSenderLocked() int {
 	input, output := q.in.aheadMemory.Bytes(), q.memory.Bytes()
 	if budget, own := q.memory.Budget, input+output+maxChunk; !budget.canAfford(own) {
@@ -100,7 +105,8 @@ func (q *Queue) unblockSenderLocked() int {
 	return maxChunk
 }
 
-// noteGrowthLocked restarts the timeouts of a stalled client, which count only the time without memory.
+// noteGrowthLocked restarts the timeouts of a stalled client whose buffers may grow again. The timeouts must count only
+// the time during which the node has no memory for the client.
 func (q *Queue) noteGrowthLocked() {
 	if q.stalledLocked() > paceTimeout {
 		q.progressAt = time.Now().Add(-paceTimeout)
@@ -115,7 +121,8 @@ func (q *Queue) stalledLocked() time.Duration {
 	return time.Since(q.progressAt)
 }
 
-// paceSize returns the constant of that name, or less if a client that keeps reading would reach a limit.
+// paceSize returns how many bytes of replies may be queued for a client that keeps reading. It lowers the constant
+// paceSize if necessary, so that such a client stays well below client-output-buffer-limit.
 func (q *Queue) paceSize() int {
 	size, limit := int64(paceSize), &q.limits().Normal
 	for _, bytes := range [...]int64{limit.Hard, limit.Soft} {
@@ -143,7 +150,8 @@ func (q *Queue) checkLimitsLocked(message int) {
 	limits, replies, messages := q.limits(), q.replies+q.incoming, q.messages+message
 	if q.soft == nil && !q.closing && (isAboveSoft(&limits.Normal, replies) || isAboveSoft(&limits.PubSub, messages)) {
 		q.soft = new(softLimits)
-		time.AfterFunc(pollInterval, q.recheckLimits) // the client may neither read nor get more output
+		// Poll, because a client that neither reads nor gets more output triggers no further check.
+		time.AfterFunc(pollInterval, q.recheckLimits)
 	}
 	if limits.Normal.Reached(replies) || limits.PubSub.Reached(messages) ||
 		q.soft != nil && (isOverdue(&limits.Normal, replies, &q.soft.replies) || isOverdue(&limits.PubSub, messages, &q.soft.messages)) {
@@ -167,7 +175,8 @@ func isAboveSoft(limit *settings.OutputLimit, n int) bool {
 	return above
 }
 
-// isOverdue reports whether n bytes have been above the soft limit for too long. *since is when they exceeded it.
+// isOverdue reports whether a queue, now n bytes long, has been above the soft limit for too long. It keeps the time at
+// which the queue exceeded the limit in *since.
 func isOverdue(limit *settings.OutputLimit, n int, since *time.Time) bool {
 	timeout, above := limit.SoftTimeout(n)
 	if !above {

@@ -16,8 +16,9 @@ const (
 	budgetPeriod = 5 * time.Millisecond
 )
 
-// A BufferMemory bounds the total size of all clients' large buffers. As it fills, clients take turns (turns.go). While it
-// is exceeded, reads wait, which lets clients accept their replies. If that does not help, clients are shed.
+// A BufferMemory bounds the total size of all clients' large buffers. As it fills, only a few clients at a time may add
+// to it; see Turn. While the limit is exceeded, read commands wait, which gives clients time to accept their replies.
+// If that does not help, the largest clients are shed, that is, disconnected.
 //
 // The client with the most memory is not counted, because a single huge reply is already allocated
 // and harms no other client. A BufferMemory is safe for concurrent use, and has no limit before SetLimit.
@@ -26,18 +27,20 @@ type BufferMemory struct {
 	Largest func() int64
 	// Shed disconnects the largest clients, until the others hold at most keep bytes.
 	Shed func(keep int64)
-	// Draining reports whether any large buffer awaits the log.
+	// Draining reports whether any client with large buffers is waiting for a commit, which will free memory.
 	Draining func() bool
 	// Fits reports whether the heap can grow by n bytes. It may collect garbage first.
 	Fits func(n int) bool
 
-	turns        [activities]turnQueue
-	largeReplies atomic.Int64 // if positive, the number of small replies after which replies no longer count as large
+	turns [activities]turnQueue
+	// Replies count as large while largeReplies is positive. A large reply sets it to quietReads, and each turn to
+	// read, exchange or query decrements it.
+	largeReplies atomic.Int64
 
 	process    atomic.Pointer[Process]
 	tight      atomic.Bool
 	overloaded atomic.Bool  // the last result of Process.Overloaded
-	measuredAt atomic.Int64 // the time from epoch until a client last called it
+	measuredAt atomic.Int64 // when pace last measured the process, as the time since epoch
 
 	used, limit atomic.Int64
 	nodeMemory  atomic.Int64
@@ -84,19 +87,20 @@ func (b *BufferMemory) Await(ctx context.Context) {
 	}
 }
 
-// canSpare reports whether a queue may grow to n bytes although its producer could wait. A queue may take as much as is
-// left for the others, so the largest queues stop first. Together they stay within a third of the limit, where they slow
-// no other client. b may be nil.
+// canSpare reports whether a queue may grow to n bytes when its producer could just as well wait. The queue may be as
+// large as the free part of the first third of the limit, so the largest queues stop growing first. Together such
+// queues stay within that third, where they slow no other client. b may be nil.
 func (b *BufferMemory) canSpare(n int) bool { return b.isLeft(n, 1) }
 
-// canAfford is like canSpare, for a client that may be unable to continue unless its buffers grow. It may take four times
-// what is left of two thirds of the limit. The last third stays free, so that such buffers alone get no client shed.
+// canAfford is like canSpare, for a client that may deadlock unless its buffers grow. The buffers may be four times as
+// large as the free part of the first two thirds of the limit. The last third stays free, so that such buffers alone
+// never cause a client to be shed.
 func (b *BufferMemory) canAfford(n int) bool { return b.isLeft(n/4, 2) }
 
-// left returns what is left of two thirds of the limit. It may be negative.
+// left returns how far the buffers are below two thirds of the limit. The result may be negative.
 func (b *BufferMemory) left() int64 { return b.limit.Load()/3*2 - b.Used() }
 
-// isLeft reports whether n bytes are left of the given number of thirds of the limit.
+// isLeft reports whether the buffers can grow by n bytes and stay within the given number of thirds of the limit.
 func (b *BufferMemory) isLeft(n int, thirds int64) bool {
 	if b == nil {
 		return true
@@ -115,8 +119,9 @@ func (b *BufferMemory) aboveThirds(thirds int64) bool {
 	return limit != 0 && b.Used()-b.exempt.Load() > limit/3*thirds || b.overloaded.Load()
 }
 
-// mustRefuse reports whether a queue whose producer cannot wait must not grow to n bytes. That is so if the limit is
-// exceeded by a quarter before any client could be shed, and the queue is one of the larger buffers. b may be nil.
+// mustRefuse reports whether a queue whose producer cannot wait must not grow to n bytes. Shedding takes time, and such
+// queues keep growing meanwhile. So once the buffers exceed the limit by a quarter, a queue of at least average size is
+// refused. b may be nil.
 func (b *BufferMemory) mustRefuse(n int) bool {
 	if b == nil || n < LargeBuffer {
 		return false
@@ -135,7 +140,7 @@ func (b *BufferMemory) shedLargerThan(n int) {
 		if largest := b.Largest(); largest > int64(n) {
 			b.Shed(b.Used() - largest/2)
 		}
-		time.Sleep(shedAfter) // the client's memory is not free at once
+		time.Sleep(shedAfter) // give the client's memory time to be freed before shedding another client
 	}()
 }
 

@@ -5,30 +5,36 @@ import (
 	"time"
 )
 
-// This file bounds the memory that no Gauge counts: stacks, small buffers, replies in progress and garbage. Each client has
-// little of it, but hundreds of clients have more than a full node has left. Clients therefore measure the process.
+// This file bounds the memory that no Gauge counts: stacks, small buffers, replies in progress and garbage. One client
+// uses little such memory, but hundreds of clients use more than a full node has left. So while memory is tight,
+// clients measure the size of the process before they run commands.
 
 const (
-	// Memory is tight if less than tightBytes or 1/tightDivisor of the node's memory is left of the limit.
+	// Memory is tight if the buffers are within tightBytes of their limit, or within 1/tightDivisor of the node's
+	// memory if that is more.
 	tightBytes, tightDivisor = 64 << 20, 25
-	// measureInterval is too short for a client to allocate much more than a megabyte.
+	// measureInterval is how long a measurement of the process is reused. A client cannot allocate much more than a
+	// megabyte in that time.
 	measureInterval = 250 * time.Microsecond
 	// overloadedClients is the number of clients that may run commands at once while the process is overloaded.
 	overloadedClients = 16
-	// overloadedDoublings is how often the timeout of any turn may then double.
+	// While the process is overloaded, the timeout of every kind of turn may double at least overloadedDoublings times;
+	// see turnTimeouts.
 	overloadedDoublings = 3
-	// maxAcceptWait lets an operator connect to a node that stays overloaded.
+	// maxAcceptWait limits the delay of a new connection, so that an operator can connect to a node that stays
+	// overloaded.
 	maxAcceptWait = 50 * time.Millisecond
-	// A pipeline may have one command for each commandShare bytes that are left, which is four times what a command takes.
+	// While memory is tight, a pipeline may have one command for each commandShare bytes that are left. commandShare is
+	// four times the memory of a command.
 	commandShare             = 2 << 10
 	minCommands, maxCommands = 16, 4096
 )
 
-// A Process is the measured memory of the node. It must be safe for concurrent use.
+// A Process measures the memory of the node's process. It must be safe for concurrent use.
 type Process interface {
 	// Overloaded reports whether the process has grown past its limit.
 	Overloaded() bool
-	// Pace waits for a collection if garbage may be the reason.
+	// Pace waits for a garbage collection if garbage may be what has taken the process past its limit.
 	Pace()
 }
 
@@ -46,8 +52,9 @@ func (b *BufferMemory) AwaitAccept() {
 	}
 }
 
-// AwaitRun waits until a client may run a pipeline. The caller ends the turn when it has written the replies. Commands that
-// a router relays have their own turns, because their clients may hold all the others.
+// AwaitRun waits until a client may run a pipeline. The caller ends the turn when it has written the replies. Pipelines
+// that a router relays have a separate set of turns, because the clients that wait for them may hold all the ordinary
+// turns.
 func (b *BufferMemory) AwaitRun(ctx context.Context, relayed bool) *Turn {
 	return b.awaitRun(ctx, runningActivity(relayed))
 }
@@ -62,7 +69,8 @@ func (b *BufferMemory) awaitRun(ctx context.Context, a activity) *Turn {
 	return b.awaitTurn(ctx, a, func() bool { return true })
 }
 
-// Crowded reports whether AwaitRun is likely to wait for other clients, so that the caller should first free what it can.
+// Crowded reports whether AwaitRun is likely to wait for other clients. If so, the caller should free as much memory as
+// it can before it calls AwaitRun.
 func (b *BufferMemory) Crowded(relayed bool) bool {
 	return b.overloaded.Load() && max(b.turns[runningActivity(relayed)].count(), b.turns[runningOne].count()) >= overloadedClients
 }
@@ -94,8 +102,8 @@ func (b *BufferMemory) updateTight() {
 	}
 }
 
-// pace waits for a collection if garbage has overloaded the process, and reports whether it is still overloaded. Memory must
-// be tight.
+// pace waits for a garbage collection if the process is overloaded, and reports whether the process is still overloaded
+// afterwards. Call it only while Tight reports true.
 func (b *BufferMemory) pace() bool {
 	if !b.overloaded.Load() {
 		now := time.Since(epoch)

@@ -11,7 +11,8 @@ const (
 	// ends the wait if the kernel reports free space but accepts no data, as it may under memory pressure.
 	slowPollInterval = time.Millisecond
 	maxAwait         = time.Second
-	// maxAwaitedReplies is the size of unsent replies above which AwaitPushes takes the client for slow.
+	// maxAwaitedReplies is the size of unsent replies above which AwaitPushes considers the client slow, and stops
+	// waiting.
 	maxAwaitedReplies = 256 << 10
 )
 
@@ -39,7 +40,7 @@ func (w *Writer) Push(message []byte) {
 		w.ready.append(message, true, &w.memory)
 		w.scheduleLocked()
 	}
-	w.memory.Set(w.memory.Bytes()) // reports the change of Pending
+	w.memory.Set(w.memory.Bytes()) // the size is unchanged, but this calls OnSet, because Pending has changed
 }
 
 // AwaitPushes returns once the messages queued so far are written to the socket. It does not wait for
@@ -50,7 +51,7 @@ func (w *Writer) AwaitPushes() {
 	defer w.mu.Unlock()
 	target := w.pushed
 	for start := time.Now(); time.Since(start) < maxAwait; w.awaitLocked(slowPollInterval) {
-		if w.scheduled { // faster than waiting for the PushWriter
+		if w.scheduled { // flushing here is faster than waiting for the PushWriter
 			w.flushLocked()
 		}
 		awaited := target
@@ -116,8 +117,8 @@ func (w *Writer) EndPipeline() {
 	w.releaseLocked()
 }
 
-// MovePushes makes all messages so far precede the next reply in dst. It moves the held messages there, and later
-// messages are then held until the next Flush, so that they cannot overtake.
+// MovePushes appends the held messages to dst, so that all messages so far precede the next reply in dst. If it moves
+// any, later messages are held until the next Flush, so that they cannot overtake the moved ones.
 func (w *Writer) MovePushes(dst *resp.Writer) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -130,7 +131,7 @@ func (w *Writer) MovePushes(dst *resp.Writer) {
 
 func (w *Writer) isHoldingLocked() bool { return w.holding || w.paused || w.incoming > 0 }
 
-// releaseLocked has the held messages written, unless they must still wait.
+// releaseLocked schedules the held messages for writing, unless they must still wait for a reply.
 func (w *Writer) releaseLocked() {
 	if w.held.empty() || w.isHoldingLocked() {
 		return
@@ -138,7 +139,8 @@ func (w *Writer) releaseLocked() {
 	if w.ready.empty() {
 		w.ready, w.held = w.held, chunkList{}
 	}
-	for c := w.held.pop(); c != nil; c = w.held.pop() { // copied, so that a slow client collects no half-empty chunks
+	// Copy the chunks instead of linking them, so that a slow client's queue does not fill with half-empty chunks.
+	for c := w.held.pop(); c != nil; c = w.held.pop() {
 		w.ready.append(c.b, true, &w.memory)
 		c.free(&w.memory)
 	}

@@ -44,7 +44,8 @@ func (p *PushWriter) Uncork() {
 	p.mu.Unlock()
 }
 
-// UncorkAsync is like Uncork, but leaves every write to another goroutine. It suits a caller that has replies to send.
+// UncorkAsync is like Uncork, but leaves every write to another goroutine. Use it if the caller has replies to send,
+// which the writes would delay.
 func (p *PushWriter) UncorkAsync() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -10,15 +10,16 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// maxWaitingWrite is the most that Write sends at a time while it waits for the peer, so that it notices progress.
+// maxWaitingWrite limits the size of one blocking write, so that Write can tell a slow peer from a stalled one.
 const maxWaitingWrite = 256 << 10
 
 var errSlowClient = errors.New("client is reading too slowly")
 
 // A tryWriter is a connection that can write without waiting.
 type tryWriter interface {
-	// TryWrite writes as much of b as the socket accepts, and reports whether all has been sent. If not, the caller must
-	// next call Write, even if no bytes are left. Errors are left for that call.
+	// TryWrite writes as much of b as the socket accepts, and reports whether all has been sent. If not, the connection
+	// may still buffer some of the n bytes, so the caller must next call Write, even if n is len(b). That Write also
+	// returns any error.
 	TryWrite(b []byte) (n int, sent bool)
 }
 
@@ -35,15 +36,15 @@ type Queue struct {
 	OnSlowClient func(reason string)
 
 	nc net.Conn
-	// try is nil if Write waits for the peer instead of queueing. That suits a peer whose reading never depends on
-	// ours, such as a router or a replica.
+	// try is nil if Write waits for the peer instead of queueing. Waiting cannot deadlock with a peer that keeps
+	// reading whether or not we read its input, such as a router or a replica.
 	try        tryWriter
 	client     Client      // may be nil
-	in         *Reader     // of the same connection; may be nil
+	in         *Reader     // the Reader of the same connection; may be nil
 	pushWriter *PushWriter // nil if messages are written by a goroutine of their own
 	stats      *stats.Stats
 	limits     func() *settings.OutputLimits
-	memory     Gauge // of all chunks; changed under mu
+	memory     Gauge // the capacity of all chunks; changed under mu
 
 	mu         sync.Mutex    // guards the fields below
 	ready      chunkList     // output to be written
@@ -55,7 +56,7 @@ type Queue struct {
 	soft       *softLimits   // nil while the Queue is below the soft limits
 	changed    chan struct{} // if not nil, closed when output has been written or the Queue has failed
 	writing    bool          // a goroutine is writing to nc
-	unflushed  bool          // nc may hold the end of a TryWrite
+	unflushed  bool          // nc may still buffer bytes of the last TryWrite
 	scheduled  bool          // the PushWriter will call deliver
 	closing    bool          // the client is about to be disconnected
 	err        error         // the first failure; nothing is written after it
@@ -108,7 +109,8 @@ func (q *Queue) Err() error {
 // hasRepliesLocked reports whether queued replies are on their way to the client.
 func (q *Queue) hasRepliesLocked() bool { return q.err == nil && (q.replies > 0 || q.unflushed) }
 
-// sendWaitingLocked writes b from the caller's memory, and returns the number of bytes written. It releases mu meanwhile.
+// sendWaitingLocked writes b without copying it, waits until the peer has accepted it, and returns the number of bytes
+// written. It releases mu meanwhile.
 func (q *Queue) sendWaitingLocked(b []byte) int {
 	q.writing, q.progressAt = true, time.Now()
 	n := q.writeLocked(b)
@@ -126,8 +128,8 @@ func (q *Queue) sendNowLocked(b []byte) int {
 	return n
 }
 
-// enqueueLocked queues as much of b as the Queue has capacity for, and returns that number of bytes. If there is none, it
-// waits for a while and returns 0.
+// enqueueLocked queues as much of b as the Queue has capacity for, and returns that number of bytes. If the Queue is
+// full, it waits briefly and returns 0.
 func (q *Queue) enqueueLocked(b []byte) int {
 	n := min(len(b), q.awaitCapacityLocked())
 	q.ready.append(b[:n], false, &q.memory)
@@ -136,7 +138,8 @@ func (q *Queue) enqueueLocked(b []byte) int {
 	return n
 }
 
-// scheduleLocked has the ready messages written by another goroutine, unless one is about to do so.
+// scheduleLocked arranges for another goroutine to write the ready messages, unless a write is already running or
+// scheduled.
 func (q *Queue) scheduleLocked() {
 	switch {
 	case q.writing || q.scheduled || q.ready.empty():
@@ -172,7 +175,7 @@ func (q *Queue) flushLocked() {
 	q.scheduleLocked()
 }
 
-// startDrainLocked starts a goroutine that writes first, which may be nil, and then all that is ready.
+// startDrainLocked starts a goroutine that writes the chunk first, unless it is nil, and then all chunks in q.ready.
 func (q *Queue) startDrainLocked(first *chunk) {
 	q.writing = true
 	q.noteProgressLocked()

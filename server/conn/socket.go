@@ -83,7 +83,7 @@ func readable(fd uintptr) bool {
 	return err != syscall.EAGAIN
 }
 
-// socketWriter is the tryWriter of a plaintext socket that lacks one.
+// socketWriter implements tryWriter for a plaintext socket that has no TryWrite method.
 type socketWriter struct {
 	raw   syscall.RawConn
 	write func(fd uintptr) // bound once to avoid an allocation per write

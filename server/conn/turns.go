@@ -9,25 +9,31 @@ import (
 	"time"
 )
 
-// This file makes clients wait before they add to a BufferMemory. The size of a command or reply is known only when it is
-// complete, so thousands of clients could otherwise pass the limit together. They take turns instead.
+// This file makes clients wait before they add to a BufferMemory. The size of a command or reply is known only when it
+// is complete, so thousands of clients could otherwise exceed the limit together. They take turns instead: each
+// activity has a FIFO semaphore, and a turn is one of its permits. A turn expires, so that a slow client delays the
+// others only briefly.
 
 const (
-	// maxDrainWait is how long a sender waits for the log to free memory.
+	// maxDrainWait is how long a sender waits for running commands to finish and free their memory.
 	maxDrainWait = time.Second
-	// A burst ends when no client has had to wait for burstGap.
+	// A burst is a period in which clients have to wait for turns. It ends when no turn has passed to a waiting client
+	// for burstGap.
 	burstGap = 5 * time.Second
-	// Replies count as large from one of largeReply bytes on, until quietReads smaller ones have followed.
+	// After a reply of at least largeReply bytes, all replies are expected to be large, until quietReads smaller ones
+	// have followed.
 	largeReply = 128 << 10
 	quietReads = 4096
-	// exchangeMemory is twice what another node can send for one exchange before the client has reserved it.
+	// exchangeMemory is the memory assumed for an exchange, which is one round of requests to other nodes and their
+	// replies. It is twice what another node can send before the client has reserved memory for the replies.
 	exchangeMemory = 1 << 20
-	// readMemory is what a read can take, with its garbage, before it is checked against the heap.
+	// readMemory is how much a read command can allocate, garbage included, before it is checked against the free heap.
 	readMemory = 2 << 20
-	// queryMemory is what a query is assumed to take. Larger parts and results are also checked against the heap.
+	// queryMemory is the memory assumed for a query; see AwaitQuery. Larger partial and final results are also checked
+	// against the free heap.
 	queryMemory = 16 << 20
-	// However little is left, exchanges with small replies get 1/exchangeDivisor of the node's memory. They can take
-	// that much from two groups, and a full node has it in reserve.
+	// However little memory is left, exchanges with small replies may together use 1/exchangeDivisor of the node's
+	// memory. That covers replies from two groups for each exchange, and even a full node has that much in reserve.
 	exchangeDivisor = 16
 	minExchanges    = 4
 )
@@ -47,8 +53,9 @@ const (
 	activities
 )
 
-// turnTimeouts limits how long a slow client holds up the next. A timeout doubles for each set of expired turns that are
-// still in use, because an overloaded node must not admit ever more.
+// turnTimeouts holds the time after which a turn expires, so that a slow client does not hold up the next. A client
+// whose turn has expired keeps running, so on an overloaded node ever more clients would run at once. The timeout
+// therefore doubles for each full set of expired turns that are still in use; see capacity for the size of a set.
 var turnTimeouts = [activities]struct {
 	first        time.Duration
 	maxDoublings int
@@ -88,15 +95,15 @@ func (b *BufferMemory) exchangeCapacity(left int64) int64 {
 	switch {
 	case b.largeReplies.Load() > 0 || b.overloaded.Load():
 		return large
-	case b.Tight(): // the replies of a burst may be large, so it starts slowly
+	case b.Tight(): // the replies may turn out large, so start a burst with few turns, and add one per handover
 		return min(large+1+b.turns[exchanging].handovers(), small)
 	}
 	return small
 }
 
 // awaitInput waits until a client may enlarge its input buffer. Above a third of the limit, senders take turns, so that
-// incomplete commands do not take all the memory. Above two thirds, each turn also waits for the commands in the log. The
-// caller ends the turn when its command is complete.
+// incomplete commands do not take all the memory. Above two thirds, a sender also waits up to maxDrainWait for running
+// commands to free memory. The caller ends the turn when its command is complete.
 func (b *BufferMemory) awaitInput(ctx context.Context) *Turn {
 	if !b.aboveThirds(1) {
 		return nil
@@ -131,8 +138,9 @@ func (b *BufferMemory) EndRead(t *Turn, w *Writer) {
 	t.End()
 }
 
-// AwaitExchange waits until a client may send requests to another node, whose replies begin to arrive whether or not there
-// is memory for them. The caller ends the turn when it has received them.
+// AwaitExchange waits until a client may send requests to another node. The wait must precede the requests, because the
+// replies begin to arrive whether or not there is memory for them. The caller ends the turn when it has received the
+// replies.
 func (b *BufferMemory) AwaitExchange(ctx context.Context) *Turn {
 	if b.limit.Load() == 0 {
 		return nil
@@ -156,10 +164,9 @@ func (b *BufferMemory) awaitReply(ctx context.Context, a activity) *Turn {
 	})
 }
 
-// AwaitReceive waits until a client may allocate n more bytes for replies from another node or the log.
-// Above two thirds of the limit,
-// receivers take turns, so that incomplete replies do not take all the memory. A client that gets a turn need not ask
-// again, and ends the turn when it has passed a reply on.
+// AwaitReceive waits until a client may allocate n more bytes for replies from another node or the log. Above two
+// thirds of the limit, receivers take turns, so that incomplete replies do not take all the memory. A client that holds
+// a turn need not call AwaitReceive again. It ends the turn when it has passed a reply on.
 func (b *BufferMemory) AwaitReceive(ctx context.Context, n int) *Turn {
 	if n >= largeReply {
 		b.largeReplies.Store(quietReads)
@@ -188,8 +195,9 @@ func (q *turnQueue) handovers() int64 {
 	return q.passed.Load()
 }
 
-// A Turn is a client's permission to add to a BufferMemory. It is nil if the client needs none, or was killed while it waited.
-// Clients are shed in groups, so a killed client must not proceed.
+// A Turn is a client's permission to add to a BufferMemory; only a few clients hold one at a time. The Await methods
+// return nil if the client needs no turn, and also if it was killed while it waited. A killed client must not proceed:
+// many clients are shed at once, and would all allocate together.
 type Turn struct {
 	budget   *BufferMemory
 	activity activity
@@ -211,7 +219,8 @@ func (t *Turn) end() {
 	}
 }
 
-// awaitTurn waits for a turn, and calls prepare before its timeout starts. prepare reports whether the turn is still needed.
+// awaitTurn waits for a turn at activity a. It then calls prepare, whose duration does not count toward the turn's
+// timeout. If prepare returns false, the turn is no longer needed, and awaitTurn returns nil.
 func (b *BufferMemory) awaitTurn(ctx context.Context, a activity, prepare func() bool) *Turn {
 	q := &b.turns[a]
 	if !q.take(ctx, b.capacity(a)) {
@@ -265,7 +274,8 @@ func (q *turnQueue) take(ctx context.Context, capacity int) bool {
 	return i < 0
 }
 
-// passTurn adds to the counts of an activity's queue, and wakes the waiters that then fit.
+// passTurn adds the deltas taken and expired to the counts of a's queue, and gives any free turns to the waiting
+// clients.
 func (b *BufferMemory) passTurn(a activity, taken, expired int) {
 	q := &b.turns[a]
 	q.mu.Lock()

@@ -40,8 +40,8 @@ func (r *Reader) AwaitReadable() {
 }
 
 // ReadAhead buffers input for Next with a single read, and reports whether the client is still connected. Once the
-// input reaches client-query-buffer-limit or the node has no memory for more, it only waits for the deadline or a
-// disconnect.
+// buffered input reaches client-query-buffer-limit or the node has no memory for more, ReadAhead reads nothing, and
+// only waits for the deadline or a disconnect.
 func (r *Reader) ReadAhead() bool {
 	err := r.readAhead(r.maxAhead())
 	if errors.Is(err, errFull) {
@@ -50,8 +50,8 @@ func (r *Reader) ReadAhead() bool {
 	return err == nil || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// maxAhead returns how much input a blocked client may have buffered. The client may send the rest of its pipeline
-// before it does what would end the wait.
+// maxAhead returns how much input a blocked client may have buffered. The limit is high because the application may
+// have to finish sending its pipeline before it can send the command that unblocks the client.
 func (r *Reader) maxAhead() int {
 	if !r.cfg.Buffers.canAfford(r.aheadMemory.Bytes() + maxChunk) {
 		return minAhead
@@ -61,7 +61,7 @@ func (r *Reader) maxAhead() int {
 
 // readArrived is like ReadAhead for input that is already in the socket. It reports whether there may be more to read.
 func (r *Reader) readArrived() bool {
-	r.SetDeadline(time.Now().Add(paceTimeout)) // the input may be half of a TLS record
+	r.SetDeadline(time.Now().Add(paceTimeout)) // the read would block if only part of a TLS record has arrived
 	err := r.readAhead(r.maxQuery())
 	return err == nil || errors.Is(err, os.ErrDeadlineExceeded)
 }
@@ -73,7 +73,7 @@ func (r *Reader) readAhead(limit int) error {
 	if r.aheadMemory.Bytes() >= limit {
 		return errFull
 	}
-	if r.ahead.empty() { // wait without a buffer
+	if r.ahead.empty() { // read one byte, so that no chunk is held during the wait
 		n, err := r.nc.Read(r.first[:])
 		r.ahead.append(r.first[:n], false, &r.aheadMemory)
 		return err
@@ -138,7 +138,8 @@ func (r *Reader) Watch(onInput func(args [][]byte), disconnected func()) (stop f
 // reads the input for the next batch meanwhile. Further input waits in the socket, which slows the client to the pace of
 // the log. r may be nil.
 func (r *Reader) Await(ready <-chan struct{}, pipelined bool) {
-	// A pipeline of large commands arrives in batches of one, each followed by the start of the next.
+	// Buffered input also indicates a pipeline: large commands arrive in batches of one, each followed by the start of
+	// the next command.
 	if r == nil || !pipelined && r.parser.Buffered() == 0 && r.ahead.empty() {
 		<-ready
 		return
@@ -152,7 +153,7 @@ func (r *Reader) Await(ready <-chan struct{}, pipelined bool) {
 	}
 	limit := max(r.maxPipeline(), minAhead)
 	defer r.inBackground(func(w *watcher) {
-		_ = w.repeat(func() error { // Next finds a disconnect again
+		_ = w.repeat(func() error { // Next will detect a disconnect itself
 			if !r.cfg.Buffers.canSpare(limit) {
 				return errFull
 			}

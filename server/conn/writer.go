@@ -30,7 +30,7 @@ type Writer struct {
 	pushed     int64 // total size of the messages ever queued
 	muted      bool  // new messages are dropped
 	holding    bool  // messages wait for the next Flush
-	flushing   bool  // Flush is about to release them
+	flushing   bool  // Flush is about to release the held messages
 	paused     bool  // see PausePushes
 	inPipeline bool  // see BeginPipeline
 }
@@ -49,11 +49,11 @@ func NewWriter(nc net.Conn, pw *PushWriter, st *stats.Stats, limits func() *sett
 }
 
 // SendRepliesTo makes replies and downloads pass through sink, which must write them to w.Queue if w has a connection.
-// Push messages still go there directly, because they come from other goroutines. Call it before w is shared.
+// Push messages bypass sink, because they come from other goroutines. Call SendRepliesTo before w is shared.
 func (w *Writer) SendRepliesTo(sink io.Writer) { w.replySink = sink }
 
-// SetClient makes the Queue honor the client's login and idle timeout, and lets it buffer the input of in while it waits.
-// Call it before w is shared.
+// SetClient gives the Queue the client's login state and idle timeout, and the connection's Reader. The Queue uses the
+// Reader to buffer input while it waits for the client to read. Call SetClient before w is shared.
 func (w *Writer) SetClient(c Client, in *Reader) { w.client, w.in = c, in }
 
 // SetBudget charges the buffers to b. Call it before any other method.
@@ -87,7 +87,7 @@ func (w *Writer) writeReplies(release bool) error {
 	}
 	if b := w.Replies.Bytes(); len(b) > 0 {
 		w.mu.Lock()
-		w.incoming, w.flushing = len(b), release // no message may come between the sink's writes
+		w.incoming, w.flushing = len(b), release // hold messages, since the sink may split b into several writes
 		w.mu.Unlock()
 		w.replyMemory.Set(cap(b) + listener.CopySize(len(b)))
 		if _, err := w.replySink.Write(b); err != nil {

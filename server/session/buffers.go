@@ -80,7 +80,8 @@ func (sh *Shared) fitsHeap(n int) bool {
 	return meter.Allocate(n)
 }
 
-// chargeTo counts the replies of a session without a connection as the memory of an HTTP handler. c may be nil.
+// chargeTo charges the replies of a session that has no connection of its own to the HTTP handler that is running on c.
+// A nil c stops the charging.
 func (s *Session) chargeTo(c *conn.HTTPConn) {
 	var changed func()
 	if c != nil {

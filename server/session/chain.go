@@ -8,19 +8,22 @@ import (
 	"github.com/raftkv/raftkv/server/internal/route"
 )
 
-// This file implements the session's side of a chain: the part of a batch that begins with a blocking command, and runs only
-// as far as such commands find data. The commands that did not run are dispatched again, so a command may follow in a chain
-// only if its dispatch does nothing but add it to the batch.
+// This file implements the session's side of a chain. A chain is the part of a batch that begins with a blocking
+// command, such as BLPOP. It runs without blocking, and stops at the first blocking command that finds no data. The
+// session then dispatches that command and the later ones again. A command may therefore join a chain only if
+// dispatching it has no effect other than adding it to the batch.
 
-// chainWindow limits the blocking commands of a pipeline's chains after a stop. Each stop wastes the rest of a chain, which
-// would take quadratic time if every command had to block.
+// chainWindow limits the number of blocking commands in a chain, once an earlier chain of the pipeline has stopped. The
+// commands after a stop are dispatched again, so without a limit a pipeline in which every command blocks would take
+// quadratic time.
 type chainWindow struct {
-	limit int32 // 0 until a chain stops; it then begins at 1, and doubles whenever it is reached
+	limit int32 // 0 (no limit) until a chain stops; then 1, and doubled whenever used reaches it
 	used  int32
 	stop  int32 // 1 + the index of the frame at which the last chain stopped
 }
 
-// addChained adds a blocking command to the batch without blocking, and reports whether it could.
+// addChained tries to add a blocking command to the batch as part of a chain, and reports whether it has handled the
+// command.
 func (s *Session) addChained(args [][]byte, decl *spec.Command) bool {
 	w := &s.chains
 	if int(w.stop) == s.index+1 || s.routed != nil && !s.routed.NoWait() || s.wrapped || s.replyMode == ReplySkip || s.Caching() {
@@ -44,8 +47,8 @@ func (s *Session) addChained(args [][]byte, decl *spec.Command) bool {
 	return true
 }
 
-// continueChain runs the batch unless the next command can follow in its chain. It returns the index of the frame to
-// dispatch next.
+// continueChain runs the batch, unless the next command can join the batch's chain. It returns the index of the frame
+// to dispatch next, which is an earlier frame if the chain has stopped.
 func (s *Session) continueChain() (next int) {
 	if next = s.index + 1; next == len(s.frames) || !s.canFollow(&s.frames[next]) {
 		s.batch.Flush()
@@ -57,8 +60,8 @@ func (s *Session) continueChain() (next int) {
 	return next
 }
 
-// endChain runs the batch if it has a chain, before the current command does what cannot be undone. It reports whether the
-// chain has stopped, in which case the command will be dispatched again.
+// endChain runs the batch if it has a chain. Call it before the current command does anything that cannot be undone. It
+// reports whether the chain has stopped, in which case the current command will be dispatched again.
 func (s *Session) endChain() (stopped bool) {
 	if s.batch.Chained() {
 		s.batch.Flush()
@@ -66,7 +69,8 @@ func (s *Session) endChain() (stopped bool) {
 	return s.batch.Stopped()
 }
 
-// canFollow reports whether dispatch will only add the frame's command to the batch.
+// canFollow reports whether the frame's command may join the chain, because dispatching it will only add it to the
+// batch.
 func (s *Session) canFollow(f *request.Frame) bool {
 	if f.TooLarge || f.NoMemory || s.shared.Pause.Current() != nil {
 		return false
@@ -96,8 +100,8 @@ func (s *Session) runsWithChain(decl *spec.Command, args [][]byte) bool {
 	return ok && routed == chainRouted && (!routed || slot == chainSlot)
 }
 
-// soleLog reports whether a data command involves only one group's log. If that is another group, to which the router
-// sends the command, soleLog also returns the command's slot.
+// soleLog reports in ok whether a data command involves the log of only one group. If the router must send the command
+// to another group, routed is true and slot is the command's slot.
 func (s *Session) soleLog(decl *spec.Command, args [][]byte) (slot int, routed, ok bool) {
 	if decl.Prepared || decl.Reach == spec.HomeGroup || decl.Reach == spec.AllGroups || !s.shared.Users.CaughtUp() {
 		return 0, false, false

@@ -20,14 +20,15 @@ type Command struct {
 	// machine calls it on an arbitrary goroutine, so it must not block. The session later calls the
 	// result, which may wait, to write the reply.
 	Inline func(s *Session, args [][]byte) (reply func(w *resp.Writer))
-	// Message, if set, returns the message of a command that only publishes it, and replies with the
-	// number of receivers. Outside a transaction, such a command joins the batch and Run is not called.
+	// Message is set for a command that only publishes a message and replies with the number of receivers. It returns
+	// that message. Outside a transaction, such a command joins the batch and Run is not called.
 	Message func(s *Session, args [][]byte) api.Message
 	// Predict, if set, returns the effects that the call will have when it runs as the given
 	// account. They are needed in advance because a transaction's data commands run before its
 	// session commands.
 	Predict func(s *Session, account *users.Account, args [][]byte) Effects
-	// Fieldsets, if set, is what Run does to the client's fieldsets. Like Predict, it is needed in advance.
+	// Fieldsets, if set, makes the same change to a table of fieldsets as Run does to the client's. As with Predict, a
+	// transaction's data commands need that change before Run is called.
 	Fieldsets fieldset.Handler
 	// Sub lists the subcommands of a container command, such as CLIENT. A container has a Run only
 	// if it can be called without a subcommand.

@@ -19,7 +19,7 @@ import (
 // ifUsers and a JSON array of stamps precede a forwarded change that depends on those users.
 const ifUsers = "IF-USERS"
 
-// commitTimeout is how long a change of users or settings waits for its turn on a leader that applies no entries.
+// commitTimeout is how long a change of users or settings waits for sh.committing while the leader applies no entries.
 const commitTimeout = 10 * time.Second
 
 // CommitCommon commits a change of users or settings in all groups, and returns the reply. The leader answers
@@ -80,7 +80,7 @@ func (sh *Shared) commitChange(ctx context.Context, stamps []system.Stamp, args 
 	return pipeline.SubmitLeased(sh.Replicator, lease.FromContext(ctx), author.Attribute(api.Command{Args: args}))
 }
 
-// awaitCommitTurn acquires sh.committing. It waits for as long as the log advances.
+// awaitCommitTurn acquires the lock sh.committing. It keeps waiting for as long as this node applies log entries.
 func (sh *Shared) awaitCommitTurn(ctx context.Context) error {
 	for {
 		applied := sh.Machine.Applied()

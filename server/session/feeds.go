@@ -17,8 +17,8 @@ import (
 
 // This file connects the node to the router, and the events of the other groups to this node's clients.
 
-// messagesTimeout is how long a feed of messages stays at a node that has no leader, if another node has one. It
-// outlasts an election.
+// messagesTimeout is how long a feed of messages may go unconfirmed, as when its node has no leader, before it is given
+// up for another node. It is longer than an election.
 const messagesTimeout = 5 * time.Second
 
 // initRouter creates the router and its feeds. It connects to nothing yet.
@@ -63,7 +63,8 @@ func (sh *Shared) onRelayedEvent(e router.Event) {
 	}
 }
 
-// groupNeeds implements router.FeedConfig.Needs. Every group knows of all shard channels, because their slots may move.
+// groupNeeds implements router.FeedConfig.Needs. A shard channel is reported to every group, because its slot may move
+// to any of them.
 func (sh *Shared) groupNeeds(group string, s api.Subscription) (report, await bool) {
 	if s.Kind == pubsub.Shard {
 		return true, sh.ownsChannel(group, s.Name)
@@ -78,7 +79,8 @@ func (sh *Shared) ownsChannel(group, channel string) bool {
 	return state.Sharded() && state.Owners.At(resp.Slot(channel)).Group == group
 }
 
-// HandOverFeeds is router.Source.HandOver.
+// HandOverFeeds asks the routers that follow this node to move their feeds of messages to another node, and waits for
+// them; see router.Source.HandOver.
 func (sh *Shared) HandOverFeeds(ctx context.Context) { sh.source.HandOver(ctx) }
 
 // HasFollowers reports whether a router of another group wants this group's notifications and shard messages.

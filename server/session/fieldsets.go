@@ -7,15 +7,16 @@ import (
 	"github.com/raftkv/raftkv/server/internal/route"
 )
 
-// maxResolvedBytes is how many bytes of fields a session adds to its commands before it runs the batch. Otherwise a short
-// pipeline could grow to thousands of times a fieldset's size.
+// maxResolvedBytes is how many bytes resolveFieldset may add to commands before the session runs the batch. Each
+// command that names a fieldset grows by all its fields, so a short pipeline could otherwise take thousands of times
+// the fieldset's size.
 const maxResolvedBytes = 1 << 20
 
 // fieldsets is the client's state for HIMPORT. Only the client's own node has it.
 type fieldsets struct {
 	current fieldset.Table
-	// queued is current with the changes that the open transaction has queued, or nil if there are none. The transaction's
-	// data commands need it, because they run before its session commands.
+	// queued is a copy of current that includes the changes queued in the open transaction, or nil if there are none.
+	// The transaction's data commands need the copy, because they run before the session commands that change current.
 	queued   *fieldset.Table
 	resolved int // see maxResolvedBytes
 	memory   conn.Gauge
@@ -29,7 +30,8 @@ func (f *fieldsets) measure() {
 	f.memory.Set(n)
 }
 
-// enqueue predicts the effect of a queued command. The command reports any error when it runs.
+// enqueue applies a command that is queued in a transaction to f.queued. It ignores errors, which the command reports
+// when EXEC runs it.
 func (f *fieldsets) enqueue(run fieldset.Handler, args [][]byte) {
 	if f.queued == nil {
 		f.queued = f.current.Clone()
@@ -56,9 +58,9 @@ func (s *Session) ChangeFieldsets(run fieldset.Handler, args [][]byte, w *resp.W
 	return run(&s.fieldsets.current, args, w)
 }
 
-// resolveFieldset replaces the fieldset that a data command names by its fields.
+// resolveFieldset replaces the name of a fieldset in a data command's arguments with the fieldset's fields.
 func (s *Session) resolveFieldset(c *call) outcome {
-	if s.routed != nil || s.Trusted() { // the client's node has done so
+	if s.routed != nil || s.Trusted() { // the client's own node has already resolved it
 		return proceed
 	}
 	f, table := &s.fieldsets, &s.fieldsets.current

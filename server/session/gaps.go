@@ -10,8 +10,8 @@ import (
 	"github.com/raftkv/raftkv/server/internal/pubsub"
 )
 
-// This file disconnects the clients for which messages were dropped, so that they learn of the gap as they would on
-// Redis. Every source of messages reports to it.
+// This file disconnects the clients for which messages were dropped. Redis never drops a message without disconnecting
+// the subscriber, so that is how clients learn of a gap. Every source of messages reports its gaps here.
 
 // Causes of a gap, for the log.
 const (
@@ -22,7 +22,8 @@ const (
 	causeMonitor       = "the commands of another node did not reach this node"
 )
 
-// MessageQueueLimit returns the bytes that the subscriptions share in a queue whose producer cannot wait. It never blocks.
+// MessageQueueLimit returns the size limit of a message queue whose producer cannot wait. All subscriptions in the
+// queue share that limit. MessageQueueLimit never blocks.
 func (sh *Shared) MessageQueueLimit() int {
 	memory := int64(largeCommandBudget)
 	if free, known := sh.buffers.Free(); known {
@@ -37,8 +38,8 @@ func (sh *Shared) ReportGap(gap api.Gap) {
 	sh.source.Messages.Lose(func(k api.SubscriptionKind, name string) bool { return k >= api.RelayedSubscription && gap(k, name) })
 }
 
-// ReportRestore disconnects the subscribers of keyspace notifications, because a snapshot has taken the place of some log
-// entries. It never blocks.
+// ReportRestore disconnects the subscribers of keyspace notifications after this node has restored a snapshot. The node
+// has skipped the log entries that the snapshot covers, and so their notifications. It never blocks.
 func (sh *Shared) ReportRestore() {
 	if sh.Machine.NotifyClasses() != 0 {
 		sh.loseNotifications(causeSnapshot, func(k api.SubscriptionKind, name string) bool {
@@ -120,8 +121,9 @@ func (sh *Shared) WatchSubscriptions(w api.SubscriptionWatcher) (stop func()) {
 	}
 }
 
-// confirmSubscriptions waits until the senders of messages know of the client's new subscriptions. The session calls it
-// before it writes a reply, and before it runs another kind of command. Consecutive subscribe commands share one wait.
+// confirmSubscriptions waits until the nodes that send messages know of the client's new subscriptions. The session
+// calls it before it writes a reply, and before it runs a command that neither subscribes nor unsubscribes. Consecutive
+// subscribe commands thus share one wait.
 func (s *Session) confirmSubscriptions() {
 	if s.needsFeeds {
 		s.shared.messages.Start(s.ctx)

@@ -6,11 +6,12 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// argumentCopies is how often a handler may copy its arguments: into strings, lists, errors and log entries. A command
-// that is declared Fast must not.
+// argumentCopies is how many copies of its arguments a handler may make, in strings, lists, errors and log entries. No
+// memory is reserved for a command that is declared Fast, so its handler must not make such copies.
 const argumentCopies = 8
 
-// replyPerArgument is the size of a confirmation, without the argument that it repeats.
+// replyPerArgument is the size of a reply that confirms one argument, as SUBSCRIBE sends for each channel. It excludes
+// the argument itself.
 const replyPerArgument = 64
 
 // runHandler runs a session command, and fails it if the node has no memory to parse it or to reply.
@@ -32,14 +33,18 @@ func (s *Session) runHandler(cmd *Command, args [][]byte, w *resp.Writer) error 
 	return err
 }
 
-// retained returns the memory that earlier commands have left with the session.
+// retained returns the memory of the state that the session keeps between commands, such as subscriptions, watched keys
+// and fieldsets.
 func (s *Session) retained() int {
 	return s.stateMemory.Bytes() + s.watches.memory.Bytes() + s.fieldsets.memory.Bytes()
 }
 
-// chargeState counts what a handler has left with the session among the client's buffers. before is the earlier result of
-// retained. The budget for buffers exempts the largest client, so a client is also disconnected if its state grows while
-// the heap could not take half as much again, as a growing table does.
+// chargeState counts the state that a handler has added to the session among the client's buffers. before is the result
+// of retained from before the handler ran.
+//
+// The budget for buffers exempts the largest client, so it alone would let one client's state grow without bound.
+// chargeState therefore disconnects a client whose state has grown if the heap cannot hold another 50% of that state,
+// which is what a table needs to grow.
 func (s *Session) chargeState(before int) {
 	mode, _ := s.TrackingMode()
 	if n := s.subscriber.Bytes() + mode.Bytes() + s.NameBytes(); n != s.stateMemory.Bytes() {
@@ -52,11 +57,11 @@ func (s *Session) chargeState(before int) {
 	}
 }
 
-// A replyGuard reserves the memory of a session command's reply. It never refuses a reply in proportion to the request,
-// such as that of SUBSCRIBE, because the command has taken effect by then.
+// A replyGuard reserves the memory of a session command's reply. It never refuses a reply whose size is proportional to
+// the request, such as that of SUBSCRIBE, because the command has already taken effect when it replies.
 type replyGuard struct {
 	meter   *workmem.Meter
-	certain int // the size of the buffer that such a reply may need
+	certain int // the buffer size up to which GrowReply never refuses
 }
 
 // GrowReply implements resp.Guard.

@@ -25,7 +25,8 @@ type LocalBatch struct {
 	// Restrict returns an error for a command that may not run. It must refuse those that stream or suppress replies.
 	Restrict func(*spec.Command) error
 	// Emit receives the RESP2 replies in order, some at a time, and must not retain them. An error ends the batch.
-	// scriptError is set if the latest error of a data command is a script's own, whose text says nothing about the outcome.
+	// scriptError is set if the latest error of a data command came from a script. A script can return any text, so
+	// such an error does not show whether the command took effect.
 	Emit func(replies []byte, scriptError bool) error
 }
 
@@ -158,7 +159,7 @@ func (s *Session) emit() error {
 type emitter struct {
 	session *Session
 	emit    func(replies []byte, scriptError bool) error
-	err     error // the first failure; later replies would be taken for those that were lost
+	err     error // the first failure; replies emitted after it would be matched to the wrong commands
 }
 
 func (e *emitter) Write(replies []byte) (int, error) {

@@ -43,7 +43,8 @@ func (s *Session) Subscribe(k pubsub.Kind, name []byte) {
 // after the reply. Inside EXEC it does not wait; see confirmSubscriptions.
 func (s *Session) AwaitSubscribed(k pubsub.Kind) { s.shared.Replicator.Listen(s.startContext(), k) }
 
-// startContext returns the context in which the client waits for its messages to start. EXEC must not wait.
+// startContext returns the context in which the client waits for the delivery of its messages to start. Inside EXEC,
+// which must not wait, the context is already canceled.
 func (s *Session) startContext() context.Context {
 	if !s.executing {
 		return s.ctx
@@ -140,7 +141,7 @@ func (s *Session) FlushOutput() error {
 	return s.out.Flush()
 }
 
-// SendNow is like FlushOutput, while a session command is writing its reply.
+// SendNow is like FlushOutput, but a session command may call it while it is writing its reply.
 func (s *Session) SendNow() {
 	s.flushed = true
 	_ = s.FlushOutput() // a write error ends the session at the end of the pipeline

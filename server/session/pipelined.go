@@ -27,8 +27,9 @@ func (l *Local) Routes() bool {
 //
 // Any database other than 0 needs permission for SELECT. If SELECT fails, no command runs.
 //
-// Pipeline is not built on Run, because it applies none of a connection's other limits: it does not wait for memory, and
-// ignores proto-max-bulk-len and the limits on query and output buffers. It also stays in this group unless Routes is true.
+// Pipeline is not built on Run, because Run applies a connection's limits. Pipeline does not wait for memory, and
+// ignores proto-max-bulk-len and the limits on query and output buffers. It also routes no command to another group
+// unless Routes is true.
 func (l *Local) Pipeline(ctx context.Context, user string, db int, commands [][][]byte) ([]resp.Value, error) {
 	for _, args := range commands {
 		if limit := l.sh.Settings.MaxCommand.Load(); wireSize(args) > limit {

@@ -7,19 +7,19 @@ import (
 	"github.com/raftkv/raftkv/server/internal/route"
 )
 
-// This file is the route stage of dispatch. It acts on the placements of the commands that span groups. All other data
-// commands go to the batch, which places them by their slots.
+// This file is the route stage of dispatch. It handles the commands that span groups, as route.Place directs. All other
+// data commands go to the batch, which chooses their group by slot.
 
-// A Spanner does what a data command needs from the other groups.
+// A Spanner does the work of a data command that involves other groups.
 type Spanner interface {
-	// Prepare is called before a command is queued or added to the batch, unless the command has only its slot's keys
-	// and no prefix or script. It returns the command to run instead, which is usually the same.
+	// Prepare is called before a data command is queued or added to the batch, if the command spans groups, has a
+	// prefix such as RAFT.ONCE, or runs a script. It returns the command to run, which is usually unchanged.
 	Prepare(s *Session, decl *spec.Command, args [][]byte) (*spec.Command, [][]byte, error)
-	// Handler returns what runs a command whose placement is route.AtHome, route.Gather or route.EachGroup.
+	// Handler returns the handler for a command whose placement is route.AtHome, route.Gather or route.EachGroup.
 	Handler(p route.Placement, decl *spec.Command) Handler
 }
 
-// place is apart from route so that the compiler inlines the check for other commands.
+// place is the slow path of route. It is a separate function so that the compiler can inline route.
 func (s *Session) place(c *call) outcome {
 	var err error
 	if c.decl.Reach.SpansGroups() || !s.shared.Users.CaughtUp() {
@@ -35,8 +35,8 @@ func (s *Session) place(c *call) outcome {
 	return proceed
 }
 
-// placeAmongGroups lets a node that is behind catch up. It then replaces a data command that spans groups by the session
-// command that runs it.
+// placeAmongGroups first catches up with the leader if this node's view of the groups may be stale. Then, if the data
+// command spans groups, it sets c.cmd to a session command that runs it.
 func (s *Session) placeAmongGroups(c *call) error {
 	decl := c.decl
 	cmd, view := route.NewCommand(decl, c.args), s.clusterView(decl)

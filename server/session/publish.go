@@ -34,8 +34,8 @@ func (s *Session) addPublication(cmd *Command, args [][]byte) {
 	s.consumeSkip()
 }
 
-// SendMessages implements pipeline.Session. It sends as many messages at once as it can, which saves a follower one round
-// trip to the leader for each.
+// SendMessages implements pipeline.Session. It sends as many messages at once as it can, so that a follower does not
+// need a round trip to the leader for each message.
 func (s *Session) SendMessages(ps []pipeline.Publication) {
 	for len(ps) > 0 {
 		first, n, placement := &ps[0], 1, route.Read
@@ -60,7 +60,8 @@ func (s *Session) SendMessages(ps []pipeline.Publication) {
 	}
 }
 
-// sharesSequencer reports whether next can be sent together with first, whose channel this group serves.
+// sharesSequencer reports whether next can be published in the same call as first. This group must serve the channel of
+// first.
 func (s *Session) sharesSequencer(first, next *pipeline.Publication) bool {
 	return next.Err == nil && next.Shard == first.Shard && (!next.Shard || s.ShardState().Access(resp.Slot(next.Channel)) == shard.Served)
 }
@@ -70,9 +71,9 @@ func (s *Session) broadcast(ps []pipeline.Publication) {
 	for i := range ps {
 		ms[i] = ps[i].Message
 	}
-	// Applications send SUBSCRIBE on one connection and PUBLISH on another without waiting. Redis
-	// runs them in arrival order, but Go's scheduler favors the goroutine that became ready last.
-	// Yield so that the SUBSCRIBE runs first, unless the wait for a commit has given it the time.
+	// Applications send SUBSCRIBE on one connection and PUBLISH on another without waiting. Redis runs them in arrival
+	// order, but Go's scheduler favors the goroutine that became ready last. Yield so that the SUBSCRIBE runs first. A
+	// batch with writes need not yield, because the SUBSCRIBE had time to run during the commit.
 	if !s.batch.Writes() {
 		s.shared.wakeups.yield()
 	}

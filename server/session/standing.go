@@ -79,8 +79,9 @@ func (s *Session) standingError(decl *spec.Command) error {
 	return err
 }
 
-// subscriptionError returns an error if the node has diverged, so that the client's subscriptions would miss messages.
-// Sentinel events need only a known leader, which a node lacks only if it has forked. It is safe for concurrent use.
+// subscriptionError returns an error if the node has diverged, because the client's subscriptions would then miss
+// messages. A client of a Sentinel port gets the error only if the node has forked: Sentinel events need only a known
+// leader, which any other diverged node still has. It is safe for concurrent use.
 func (s *Session) subscriptionError() error {
 	t := s.shared.Users.Table()
 	if s.Port().Mode == Sentinel && t.Standing() != users.Forked {

@@ -10,11 +10,11 @@ import (
 
 var errDiskStuck = &api.UnavailableError{Err: api.ErrNoLeader, Cause: "the disk of this node does not respond"}
 
-// SetDiskStuck records whether a read of a cold value has been hanging for too long. While it has, the node refuses every
-// command that may use the data. Calls must not overlap.
+// SetDiskStuck records whether a read of a cold value from disk has been hanging for too long. While the disk is stuck,
+// the node refuses every command that may use the data. Calls must not overlap.
 //
-// When the disk becomes stuck, all clients are disconnected, as if the node had died. A goroutine in a system call cannot
-// reply, and other clients may wait for a lock or a turn that it holds.
+// When the disk becomes stuck, all clients are disconnected, as if the node had died. The goroutine that hangs in the
+// system call cannot reply, and other clients may be waiting for a lock or a conn.Turn that it holds.
 func (sh *Shared) SetDiskStuck(stuck bool) {
 	if sh.diskStuck.Swap(stuck) == stuck {
 		return
@@ -25,7 +25,8 @@ func (sh *Shared) SetDiskStuck(stuck bool) {
 	}
 	sh.Log.Error("a read of a cold value does not return; disconnecting all clients, and serving no data until it does; check the disk",
 		"after", api.StuckTimeout)
-	// The flag is set first, so these lists have every client whose command has passed it. Closing a TLS connection may block.
+	// diskStuck is already set, so these lists include every client whose command got past the check of diskStuck. The
+	// clients are closed in the background, because closing a TLS connection may block.
 	for _, s := range sh.Sessions() {
 		go s.Kill()
 	}
