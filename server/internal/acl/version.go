@@ -8,10 +8,10 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// minVersions maps a command or subcommand to the lowest cluster version at which ACL rules may name
-// it. A command's entry also covers its subcommands. An entry with a sign covers only denials: older
-// binaries read the grant as a rule for a first argument, which has the same effect. A command
-// that came with its module needs no entry; see moduleVersion.
+// minVersions maps a command or subcommand to the lowest cluster version at which ACL rules may name it. A command's
+// entry also covers its subcommands. An entry that starts with "-" covers only the rule that denies the subcommand.
+// Older binaries accept the rule that allows it: they read that as a rule for a first argument, which has the same
+// effect. A command that came with its module needs no entry; see moduleVersion.
 var minVersions = map[string]uint64{
 	"raft.fence": 6, "raft.level": 6, "raft.once": 6, "raft.read": 6, "raft.session": 6, "sentinel": 6,
 	"hgetdel": 7, "hgetex": 7, "hsetex": 7, "raft.backup": 7, "raft.import": 7, "raft.waitexport": 7,

@@ -105,7 +105,7 @@ func (au *Authority) Check(user string, args [][]byte) error {
 func (au *Authority) LogDenial(e acl.Entry) {
 	e.Context = cmp.Or(e.Context, "toplevel")
 	const maxClientLine = 4 << 10
-	// A substring would keep the whole text in memory.
+	// Clone the truncated strings, because a substring would keep the whole text in memory.
 	e.Client = strings.Clone(e.Client[:min(len(e.Client), maxClientLine)])
 	e.Object = strings.Clone(e.Object[:min(len(e.Object), maxLoggedName)])
 	e.User = strings.Clone(e.User[:min(len(e.User), maxLoggedName)])

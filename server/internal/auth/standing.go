@@ -80,8 +80,8 @@ func LoginError(t *users.Table) error {
 	return resp.ErrWrongPass
 }
 
-// DivergenceError returns the error with which a diverged node refuses to let a client wait for messages or data, or
-// nil if the node has not diverged.
+// DivergenceError returns nil unless the node has diverged. A diverged node returns the error to clients that want to
+// wait for messages or data.
 func DivergenceError(t *users.Table) error {
 	switch {
 	case t.Standing() == users.Forked:

@@ -27,7 +27,7 @@ type Service struct {
 	mu          sync.Mutex
 	activity    map[string]lastActivity  // guarded by mu; by the other members' IDs
 	rounds      uint64                   // guarded by mu; how often the members have been asked for their activity
-	resetRound  uint64                   // guarded by mu; rounds at the last CONFIG RESETSTAT
+	resetRound  uint64                   // guarded by mu; the value of rounds at the last CONFIG RESETSTAT
 	relays      map[string]*monitorRelay // guarded by mu; by the node that has monitors
 	interrupted map[string]bool          // guarded by mu; the nodes whose relays have ended
 	renewing    bool                     // guarded by mu; renewMonitoring is running

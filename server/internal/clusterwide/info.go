@@ -14,19 +14,20 @@ import (
 	"github.com/raftkv/raftkv/server/observe/stats"
 )
 
-// Many clients send INFO whenever they connect, so it spares them the wait for other members.
+// Many clients send INFO whenever they connect, so INFO must not wait long for other members.
 const (
-	// infoTimeout replaces queryTimeout.
+	// infoTimeout is how long INFO waits for other members, in place of queryTimeout.
 	infoTimeout = 250 * time.Millisecond
-	// infoRefreshAge and infoMaxAge apply to Report.Recent. The gap between them exceeds infoTimeout, so that a
-	// member that hangs delays no client while INFO is frequent.
+	// With Report.Recent, cached figures are refreshed in the background after infoRefreshAge, and used until
+	// infoMaxAge. The difference exceeds infoTimeout. So while INFO is frequent, a refresh ends before the cache
+	// expires, and a member that hangs delays no client.
 	infoRefreshAge, infoMaxAge = 100 * time.Millisecond, 750 * time.Millisecond
 )
 
 // A Report provides the statistics of the nodes in a View, for one INFO command.
 type Report struct {
 	View
-	// Recent allows the figures of other members to be up to infoMaxAge old. It excludes Commands.
+	// Recent allows the figures of other members to be up to infoMaxAge old. It must not be combined with Commands.
 	Recent bool
 	// Commands requests Activity.Commands.
 	Commands bool
@@ -113,7 +114,8 @@ type Activity struct {
 // Usage holds the counters of one command.
 type Usage struct{ Calls, Nanos, Rejected, Failed int64 }
 
-// activityTopic asks whether Activity.Commands is needed. Older binaries always send it.
+// activityTopic asks a member for its Activity. The request is true if Activity.Commands is needed. Older binaries
+// always include Commands.
 var activityTopic = topic[bool, Activity]{"info.stats", func(s *Service, commands bool) Activity {
 	sh := s.sh
 	names := func(k pubsub.Kind) Distinct {
@@ -152,7 +154,7 @@ func (r Report) Activity() Activity {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, node := range slices.Concat(others.nodes, others.absent) {
-		last := r.activity[node] // a later command may have received a newer answer
+		last := r.activity[node] // not others.answers, because a later INFO may have recorded a newer answer
 		if last.Commands = nil; r.Commands {
 			last.Commands = last.commands
 		}
@@ -255,7 +257,7 @@ func (s *Service) keyspace() (stats.Keyspace, bool) {
 	return stats.ReadUnlessStuck(s.stuck, func() stats.Keyspace { return keyspaceCounts(s.sh.Machine.Totals()) })
 }
 
-// askForInfo puts q to the other members, except those that have missed their last poll.
+// askForInfo sends the request q to the other members, except those that have missed their last poll.
 func askForInfo[A any](ctx context.Context, s *Service, t topic[bool, A], q bool) (g gathered[A]) {
 	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
 	defer cancel()

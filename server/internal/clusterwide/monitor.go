@@ -18,7 +18,8 @@ type monitorRelay struct {
 	expiry *time.Timer
 }
 
-// monitorTopic answers false if commands were dropped since the node last asked. Older binaries always answer true.
+// monitorTopic asks a member to relay its commands to the requesting node. The member answers false if it has dropped
+// commands since that node last asked. Older binaries always answer true.
 var monitorTopic = topic[string, bool]{"monitor.start", func(s *Service, node string) bool {
 	return node == s.sh.NodeID || s.relayCommands(node)
 }}
@@ -35,7 +36,7 @@ func (v View) Monitor() {
 		return
 	}
 	v.mu.Lock()
-	hadMonitors := v.renewing // otherwise any gap concerns monitors that have left
+	hadMonitors := v.renewing // if not, any gap affects only monitors that have already left
 	v.mu.Unlock()
 	if !v.requestCommands() && hadMonitors {
 		v.sh.ReportMonitorGap()

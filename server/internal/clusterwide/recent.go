@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Recent caches a value that takes a call to other nodes, so that frequent callers never wait for it. The zero value
-// is ready to use, and it is safe for concurrent use.
+// Recent caches a value that must be fetched from other nodes, so that frequent callers never wait for it. The zero
+// value is ready to use. A Recent is safe for concurrent use.
 type Recent[T any] struct {
 	mu      sync.Mutex
 	last    *fetched[T] // guarded by mu; nil before the first fetch has ended
@@ -20,9 +20,9 @@ type fetched[T any] struct {
 	value T // valid once done is closed
 }
 
-// Get returns the cached value, which the caller must not modify. If it is older than refreshAge, fetch replaces it in
-// the background. If it is also older than maxAge, Get waits for that. fetch receives the previous value, and must
-// limit its own duration.
+// Get returns the cached value, which the caller must not modify. If the value is older than refreshAge, Get calls
+// fetch in the background to replace it. If the value is also older than maxAge, Get waits for the new one. fetch
+// receives the previous value, and must limit its own duration.
 func (r *Recent[T]) Get(refreshAge, maxAge time.Duration, fetch func(last T) T) T {
 	r.mu.Lock()
 	f := r.last

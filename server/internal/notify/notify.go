@@ -22,11 +22,12 @@ type Sender struct {
 	Deliver func(channel, message []byte, by int64) (receivers int)
 	// Begin, if set, is called before the notifications of each log entry are delivered, and with 0 before those of reads.
 	Begin func(index uint64)
-	// Skip, if set, is called in place of Deliver for n messages of the current entry, if later ones are delivered.
+	// Skip, if set, is called with the number of messages that were filtered out of the current entry, before the
+	// entry's next message is delivered.
 	Skip func(n int)
 	// Match appends the subscriptions that match a channel. It is called with the Machine's lock held.
 	Match func(topics []interest.Topic, channel []byte) []interest.Topic
-	// QueueLimit returns the bytes that the subscriptions share in the queue. It must not block.
+	// QueueLimit returns the size limit of the queue, which all subscriptions share. It must not block.
 	QueueLimit func() int
 	// Coalesce calls deliver and combines the messages for each client into one write.
 	Coalesce func(deliver func())
@@ -41,7 +42,7 @@ type Sender struct {
 	filter  filter  // guarded by mu
 
 	sendMu   sync.Mutex // serializes delivery; acquired before mu
-	index    uint64     // guarded by sendMu; of the last notification
+	index    uint64     // guarded by sendMu; the log index of the last notification
 	spare    batch      // guarded by sendMu; recycled queue
 	composer composer   // guarded by sendMu
 }

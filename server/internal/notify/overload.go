@@ -8,13 +8,13 @@ import (
 	"github.com/raftkv/raftkv/cluster/interest"
 )
 
-// filterAbove is the queue size from which notifications are matched against the subscriptions before they are
-// queued. A shorter queue spares the Machine that work.
+// filterAbove is the queue size above which notifications are matched against the subscriptions before they are queued.
+// Matching runs with the Machine's lock held, so it is skipped while the queue is short.
 const filterAbove = 4 << 20
 
 // overload is the state of a queue that is longer than filterAbove.
 type overload struct {
-	queued map[interest.Topic]int  // bytes that each subscription has added since then
+	queued map[interest.Topic]int  // bytes that each subscription has added beyond filterAbove
 	lost   map[interest.Topic]bool // subscriptions that have used up their share of the queue
 }
 
@@ -24,12 +24,14 @@ type filter struct {
 	composer composer
 	matched  []interest.Topic
 
-	// The last skipped messages of the entry at index have not been passed to an item yet.
+	// skipped counts the messages that were filtered out of the log entry at index since its last queued item. The
+	// entry's next item takes over the count.
 	index   uint64
 	skipped int
 }
 
-// filterLastLocked removes the queue's last item again if the queue is long, and no subscription can use the item.
+// filterLastLocked removes the item that was just queued if the queue is longer than filterAbove, and no matching
+// subscription has capacity for the item.
 func (s *Sender) filterLastLocked() {
 	f, b := &s.filter, &s.queue
 	n := &b.list[len(b.list)-1]
@@ -51,7 +53,8 @@ func (s *Sender) filterLastLocked() {
 	}
 }
 
-// admit reports whether any of the matched subscriptions can take size more bytes of a queue of queued bytes.
+// admit reports whether any subscription in f.matched may add size bytes to the queue, which now holds queued bytes. It
+// charges the subscriptions that may, and marks the others as lost.
 func (f *filter) admit(size, queued, limit int) (wanted bool) {
 	if len(f.matched) > 0 && f.queued == nil {
 		f.queued, f.lost = make(map[interest.Topic]int), make(map[interest.Topic]bool)

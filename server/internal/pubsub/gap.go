@@ -8,8 +8,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/glob"
 )
 
-// Drop removes all subscriptions of the clients that have one in gap, and returns the IDs of those clients. The caller
-// must disconnect them. If allGroups is set, the gap concerns only the clients with AllGroups.
+// Drop finds the clients with a subscription for which gap reports true, removes all their subscriptions, and returns
+// their IDs. The caller must disconnect them. If allGroups is set, Drop considers only the clients with AllGroups.
 func (t *Table) Drop(gap api.Gap, allGroups bool) (ids []int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -33,7 +33,8 @@ func (t *Table) Drop(gap api.Gap, allGroups bool) (ids []int64) {
 	return ids
 }
 
-// DropRelayed is like Drop with allGroups for one channel or pattern. It does not scan the other subscriptions.
+// DropRelayed is like Drop with allGroups set, for a gap in one channel or pattern. It does not scan the other
+// subscriptions.
 func (t *Table) DropRelayed(k Kind, name []byte) (ids []int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -90,7 +90,7 @@ type Table struct {
 	buf      []byte                      // guarded by mu; encoding buffer
 	watchers []api.SubscriptionWatcher   // guarded by mu; replaced rather than modified
 	digest   Digest                      // guarded by mu; of patterns
-	bytes    int64                       // guarded by mu; of topics
+	bytes    int64                       // guarded by mu; the estimated memory of topics
 }
 
 // Clients returns the number of subscribed clients. It is lock-free, so callers can cheaply skip

@@ -19,7 +19,7 @@ type Sender struct {
 	*router.Client
 	Route *route.Route
 	Gate  *route.Gate
-	// LargeCommands is the budget that split commands are charged to, and Evict disconnects the client for it.
+	// LargeCommands is the budget that split commands are charged to. The budget calls Evict to disconnect the client.
 	LargeCommands *request.LargeCommandMemory
 	Evict         func()
 
@@ -39,7 +39,7 @@ type Request struct {
 	Split      bool // its keys are in several slots
 	ShortReply bool // see router.Call
 
-	Transaction *router.Transaction // replaces the fields of a command
+	Transaction *router.Transaction // if set, the fields that describe a command are ignored
 }
 
 // NewCall returns the call for r, or the error that the client gets instead.
@@ -91,8 +91,8 @@ func (s *Sender) Fail(call *router.Call, err error) {
 	s.noteFailure(err)
 }
 
-// noteFailure closes the connection after this pipeline if a write has an unknown outcome, so that the client's next
-// commands do not depend on a node that may have failed.
+// noteFailure arranges for the connection to close after this pipeline if a write has an unknown outcome. The client's
+// next commands then do not depend on a node that may have failed.
 func (s *Sender) noteFailure(err error) {
 	if errors.Is(err, api.ErrUnknownOutcome) {
 		s.Route.Misroute()
@@ -122,8 +122,8 @@ func (s *Sender) AwaitClient(write func() error) error {
 	return s.splits.awaitClient(write)
 }
 
-// End frees what the batch's calls hold. It returns an error if the rest of the pipeline must fail, because a command has
-// found no memory.
+// End frees what the batch's calls hold. It returns an error if a split command was refused for lack of memory, in
+// which case the rest of the pipeline must fail.
 func (s *Sender) End() (err error) {
 	if s.Client.End(); s.splits.refused {
 		err = api.ErrOverloaded

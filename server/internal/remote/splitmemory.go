@@ -7,7 +7,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/route"
 )
 
-// unchargedSplits is the charge up to which a batch's split commands are not large. It covers about 300 keys.
+// unchargedSplits is how much memory a batch's split commands may take without a reservation. It covers about 300 keys.
 const unchargedSplits = 32 << 10
 
 // splitMemory charges the split commands of a batch to the budget for large commands. A short command becomes large
@@ -34,8 +34,8 @@ func (m *splitMemory) reserve(client context.Context, budget *request.LargeComma
 	return nil
 }
 
-// awaitClient calls write, which waits until the client has accepted some replies. Only the time in write counts
-// towards the client's eviction.
+// awaitClient calls write, which waits until the client has accepted some replies. It unpins the reservation meanwhile,
+// so the client can be evicted only while its own reading causes the delay.
 func (m *splitMemory) awaitClient(write func() error) error {
 	m.reservation.Unpin()
 	defer m.reservation.Pin()

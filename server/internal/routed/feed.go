@@ -7,7 +7,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/router"
 )
 
-// follower is a Peer as router.Source sees it. It is safe for concurrent use.
+// follower adapts a Peer to router.MessageFollower. It is safe for concurrent use.
 type follower struct{ peer *Peer }
 
 func (f follower) Push(message []byte) { f.peer.Out.Push(message) }
@@ -41,8 +41,8 @@ func (p *Peer) startFeed(args [][]byte) error {
 	return nil
 }
 
-// sync replies after the events of all writes that were acknowledged before it. If it has an argument, it first
-// publishes an empty message on that shard channel.
+// sync serves router.OpSync. Its reply follows the events of all writes that were acknowledged before the call. If the
+// call names a shard channel, sync first publishes an empty message there, as a marker.
 func (p *Peer) sync(args [][]byte, w *resp.Writer) (err error) {
 	ctx := p.Session.Context()
 	if len(args) > 1 {

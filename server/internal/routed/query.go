@@ -38,7 +38,7 @@ func (p *Peer) Query(args [][]byte, w *resp.Writer) error {
 
 func (p *Peer) db() int { return int(p.Info.DB.Load()) }
 
-// reauthorize checks a command after a barrier.
+// reauthorize checks a command's permissions again after a read barrier, which may have changed the users.
 func (p *Peer) reauthorize(args [][]byte) error {
 	decl, ok := p.Catalog.Lookup(args)
 	if !ok {
@@ -125,7 +125,7 @@ func (p *Peer) script(name []byte, w *resp.Writer) error {
 	const barrierTimeout = 500 * time.Millisecond
 	ctx, cancel := context.WithTimeout(p.Session.Context(), barrierTimeout)
 	defer cancel()
-	_, _ = p.Cluster.FollowerBarrier(ctx) // without a leader, an older script is still found
+	_, _ = p.Cluster.FollowerBarrier(ctx) // if the barrier fails, still look among the scripts that this node has
 	if text, ok := p.Machine.ScriptText(name); ok {
 		w.Bulk(text)
 	} else {

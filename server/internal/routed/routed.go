@@ -1,6 +1,6 @@
-// Package routed serves the operations that another node's router sends between its client's commands; see
-// router/DESIGN.md. It holds what only such a session has. The session dispatches the commands as usual, and owns the
-// connection and the transaction.
+// Package routed serves the operations, such as @as and @watch, that another node's router sends between its client's
+// commands; see router/DESIGN.md. It holds the state that only a routed session has. The session itself dispatches the
+// commands as usual, and owns the connection and the transaction.
 package routed
 
 import (
@@ -65,16 +65,17 @@ type Peer struct {
 	Out      *conn.Writer
 
 	caller   router.Caller
-	loggedIn bool            // caller.Login was assumed
+	loggedIn bool            // Identity.Assume has accepted caller.Login
 	timeout  int64           // if positive, the milliseconds for which the next command may block
 	watches  []api.Watch     // of the open transaction
 	feed     router.FeedKind // empty unless the session is a feed
-	// relaysMessages is set in a feed of messages. router.MessageSource limits its output, by subscription.
+	// relaysMessages is set if the session is a feed of messages. router.MessageSource then limits the output of each
+	// subscription, in place of the output limits.
 	relaysMessages atomic.Bool
 }
 
-// Set runs an operation that has no reply, and reports whether args is one. An error must end the session. txn is the
-// open transaction, or nil.
+// Set runs args if it is an operation that has no reply, and reports in ok whether it is. The caller must end the
+// session on an error. txn is the open transaction, or nil.
 func (p *Peer) Set(args [][]byte, txn *pipeline.Transaction) (ok bool, err error) {
 	switch string(args[0]) {
 	case router.OpAs:
@@ -106,12 +107,13 @@ func (p *Peer) TakeWatches() (watches []api.Watch) {
 	return watches
 }
 
-// BlockTimeout adapts the timeout of a blocking command to what the client has left.
+// BlockTimeout takes a command's own timeout and whether the command blocks, and returns the values to use. The time
+// that the router has sent with OpFor replaces the timeout, and Caller.NoBlock prevents blocking.
 func (p *Peer) BlockTimeout(ms int64, blocks bool) (int64, bool) {
 	return cmp.Or(p.timeout, ms), blocks && !p.caller.NoBlock
 }
 
-// EndCommand forgets what applies to only one command.
+// EndCommand clears the timeout from OpFor, which applies to only one command.
 func (p *Peer) EndCommand() { p.timeout = 0 }
 
 // NoWait reports whether a blocking command that has no data must be refused with router.ErrMustBlock.

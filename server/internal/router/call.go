@@ -10,7 +10,8 @@ import (
 
 // A Call is one command or transaction of a client. It is sent as one request, or as one per slot if it is split.
 type Call struct {
-	// ShortReply may be set if the reply holds no stored data. Such a call need not wait for a turn.
+	// ShortReply may be set if the reply holds no stored data. Such a call can be sent without waiting in
+	// conn.BufferMemory.AwaitExchange.
 	ShortReply bool
 
 	caller   Caller
@@ -92,7 +93,8 @@ func (c *Call) refused() bool {
 	return false
 }
 
-// forgetReplies lets the replies be freed before the rest of the batch is answered.
+// forgetReplies drops the call's references to its replies, so that they can be freed before the rest of the batch is
+// answered.
 func (c *Call) forgetReplies() {
 	for i := range c.requests {
 		c.requests[i].reply = nil

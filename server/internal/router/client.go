@@ -25,7 +25,7 @@ type Client struct {
 	inbox    inbox
 	memory   replyMemory
 	unread   int // the number of replies in inbox that Reply has not returned
-	rounds   int // of retries
+	rounds   int // the number of retry rounds so far
 }
 
 // NewClient returns a Client for a connection. It reports the size of the replies that it holds to charge. Once killed
@@ -232,7 +232,8 @@ func (c *Client) Settle(ctx context.Context) {
 	}
 }
 
-// SettleWrites waits until the calls that write have their outcomes. The replies to later reads stay in their groups.
+// SettleWrites waits until the calls that write have their outcomes. The replies to later reads are left unread, so
+// they wait in the other groups' buffers.
 func (c *Client) SettleWrites(ctx context.Context) {
 	for _, r := range c.requests {
 		if r.call.writes {

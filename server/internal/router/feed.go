@@ -32,22 +32,25 @@ const (
 // A FeedConfig describes the consumer of the feeds of one kind.
 type FeedConfig struct {
 	Kind FeedKind
-	// Timeout is how long a feed lasts after the start of its last confirmation. A feed of messages may last longer.
+	// Timeout is how long a feed stays open without a new confirmation, counted from the start of the last one. A feed
+	// of messages may stay open longer; see guard.
 	Timeout time.Duration
 	// Needed reports whether any client may still use the feeds.
 	Needed func() bool
 	// Deliver is called for each event of a group, in order. It must not block or retain the event.
 	Deliver func(Event)
-	// Gap is called when a feed ends and when it starts, because events are missed in between. A feed of messages
-	// starts without it, unless a client has stopped waiting for the feed. For changes, Gap must not block.
+	// Gap is called when a feed ends and when it starts, because events are missed in between. For a feed of messages,
+	// it is called at the start only if a client has stopped waiting for the feed. For a feed of changes, Gap must not
+	// block.
 	Gap func(group string)
 
 	// Only feeds of messages use the following fields.
 
 	// Watch reports this node's subscriptions, and then every change to them, until stop is called.
 	Watch func(api.SubscriptionWatcher) (stop func())
-	// Needs reports whether a group must know of a subscription, and whether it can match a message of the group
-	// now, so that the subscriber has to wait for that. It must not block.
+	// Needs returns report if the group must be informed of the subscription. It also returns await if the subscription
+	// can match a message of the group now, so that the subscriber must wait until the group is informed. It must not
+	// block.
 	Needs func(group string, s api.Subscription) (report, await bool)
 }
 
@@ -286,7 +289,7 @@ func (fs *Feeds) beginRound(f *feed) chan struct{} {
 func (fs *Feeds) setLive(group string, f *feed, live bool) {
 	fs.mu.Lock()
 	gap := f.live != live && (live && (f.late || fs.Kind == Changes) || !live && fs.wants(group))
-	if gap && fs.Kind == Changes { // under the lock, for Covers
+	if gap && fs.Kind == Changes { // call Gap under the lock, so that Covers cannot see the new state before the call
 		fs.Gap(group)
 	}
 	f.live, f.late = live, f.late && !live

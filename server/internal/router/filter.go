@@ -12,16 +12,16 @@ import (
 	"github.com/raftkv/raftkv/fsm/wire"
 )
 
-// maxFilterChunk is the size at which a call of OpFilter is cut off and continued in the next one.
+// maxFilterChunk is the size at which a report of subscriptions is split, and continues in another call of OpFilter.
 const maxFilterChunk = 64 << 10
 
-// A filter reports this node's subscriptions to the source of a relay, which then sends only the matching messages. It
-// implements api.SubscriptionWatcher.
+// A filter reports this node's subscriptions to the node at the other end of a relay, the source. The source then sends
+// only the matching messages. A filter implements api.SubscriptionWatcher.
 type filter struct {
-	// needs reports whether the source must know of a subscription at all, and whether it can match a message now.
+	// needs is FeedConfig.Needs for the relay's group.
 	needs    func(api.Subscription) (report, await bool)
-	kick     chan<- struct{} // starts a round of the feed
-	accepted atomic.Bool     // the source filters, which older binaries do not
+	kick     chan<- struct{} // asks the feed for a round: a report, followed by OpSync
+	accepted atomic.Bool     // the source supports OpFilter, which older binaries do not
 
 	mu       sync.Mutex // guards the fields below
 	unsent   map[interest.Topic]int
@@ -44,7 +44,7 @@ func (f *filter) Changed(s api.Subscription) {
 	t := interest.Topic{Kind: s.Kind, Name: s.Name}
 	f.unsent[t] = s.Clients
 	if !f.started && s.Clients == 0 {
-		delete(f.unsent, t) // an older source never takes them
+		delete(f.unsent, t) // an older source gets no reports, so unsent would grow forever
 	}
 	if !f.started || s.Clients == 0 {
 		return
@@ -77,7 +77,7 @@ func (f *filter) isAwaited() bool {
 	return f.awaited != nil || f.inFlight != nil
 }
 
-// take returns the arguments for the calls of OpFilter that start a round.
+// take starts a round. It returns the unreported changes, encoded as one argument for each call of OpFilter.
 func (f *filter) take() (chunks [][]byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -100,8 +100,8 @@ func (f *filter) take() (chunks [][]byte) {
 	return append(chunks, chunk)
 }
 
-// confirm ends the round that take has started. It reports whether the first report is due, because the source has
-// only now said that it filters.
+// confirm ends the round that take has started. It reports whether the first report is now due, which happens when the
+// source has announced its support for OpFilter during this round.
 func (f *filter) confirm() (firstIsDue bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

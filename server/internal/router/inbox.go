@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// maxBulk is above the longest string that a reply can hold.
+	// maxBulk exceeds the length of any string in a valid reply.
 	maxBulk = 4 << 30
 	// Short replies share buffers, which double up to maxSharedBuffer.
 	maxSharedBuffer = 32 << 10
-	// maxShortReply is the size up to which a reply is never dropped. It takes less memory than its request.
+	// maxShortReply is the size up to which a reply is never dropped. Such a reply takes less memory than its request.
 	maxShortReply = 256
 )
 

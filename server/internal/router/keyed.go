@@ -61,7 +61,7 @@ func (c *Client) Block(ctx context.Context, call *Call, until time.Time) ([]byte
 			c.resend(ctx)
 			continue
 		}
-		c.memory.endExchange() // the wait must not hold up other clients
+		c.memory.endExchange() // end the turn, so that a blocked command does not hold up other clients
 		s, sent := r.stream, time.Now()
 		stop := context.AfterFunc(ctx, s.conn.Hangup)
 		c.receive(s)
@@ -72,8 +72,8 @@ func (c *Client) Block(ctx context.Context, call *Call, until time.Time) ([]byte
 	return c.Reply(ctx, call)
 }
 
-// TimeOut sends a call that Block has canceled once more, with no time left, and returns the command's own reply to a
-// timeout. The command keeps the position that Block has resolved.
+// TimeOut resends a call that Block has canceled, with no time left to block. It thus returns the reply that the
+// command itself gives on a timeout. A "$" or "+" keeps the position to which Block has resolved it.
 func (c *Client) TimeOut(ctx context.Context, canceled *Call) ([]byte, error) {
 	r := &canceled.requests[0]
 	call := NewCall(canceled.caller, r.slot, r.args, canceled.writes)

@@ -125,7 +125,7 @@ var errSlotsMoving error = &api.SlotDownError{Reason: "Slots are moving between 
 func (c *Client) cover(ctx context.Context, caller Caller, args [][]byte) ([]part, error) {
 	policy := gather.RetryPolicy{Timeout: c.router.Wait, HoldMoves: c.router.HoldMoves, Err: errSlotsMoving}
 	deadline := time.Now().Add(c.router.Wait) // unlike the policy's timeout, it includes the first attempt
-	groups := owners                          // an empty group need not be up
+	groups := owners                          // at first only these, because a group without slots need not be up
 	return gather.Repeat(ctx, policy, func() (parts []part, failure error) {
 		var slots []shard.Range
 		for _, a := range c.gather(ctx, caller, groups(c.router.state()), args) {

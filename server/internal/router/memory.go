@@ -13,7 +13,8 @@ import (
 
 // This file reserves the memory of a Client's replies.
 
-// A batch waits up to heapTimeout for the heap, if others may free memory or the reply is that of a write.
+// If the heap has no space for a reply, a batch waits up to heapTimeout. It waits only if other clients hold memory
+// that they may free, or if the reply is that of a write.
 const heapTimeout, heapPollInterval = 5 * time.Second, 100 * time.Millisecond
 
 // replyMemory is what a Client's calls have reserved besides the inbox.
@@ -28,8 +29,8 @@ type replyMemory struct {
 	deadline time.Time  // see heapTimeout; zero until the first wait
 }
 
-// reserveBuffer implements inbox.reserve. A read leaves memory for sending the replies that are held, and for the replies
-// of later writes.
+// reserveBuffer implements inbox.reserve. The reply of a read must leave spare memory, for sending the replies that are
+// already in the inbox and for the replies of later writes.
 func (c *Client) reserveBuffer(n int) bool {
 	if c.memory.writes {
 		return c.reserve(n, 0)
@@ -37,7 +38,8 @@ func (c *Client) reserveBuffer(n int) bool {
 	return c.reserve(n, c.inbox.retired)
 }
 
-// reserve waits until the client may allocate n more bytes, and reports whether the node has them and spare bytes besides.
+// reserve waits until the client may allocate n more bytes. It reports whether the node has memory for n+spare bytes,
+// but charges the client only for n.
 func (c *Client) reserve(n, spare int) bool {
 	m, held := &c.memory, c.inbox.size()+c.memory.copies
 	if held+n < conn.LargeBuffer {
@@ -74,8 +76,8 @@ func (c *Client) fitsHeap(n int) bool {
 	return true
 }
 
-// reserveCopy is like reserve, for memory that is in use until Release. A copy of ordinary size is never refused, because
-// sending it frees the original.
+// reserveCopy is like reserve, for a copy of a reply that is in use until Release. A copy of up to workmem.Ordinary
+// bytes is never refused, because sending the copy frees the original.
 func (c *Client) reserveCopy(n int) bool {
 	if n < conn.LargeBuffer {
 		return true
@@ -87,7 +89,8 @@ func (c *Client) reserveCopy(n int) bool {
 	return ok
 }
 
-// chargeReplies reports the replies that are held here, those that may have arrived in the tunnels, and n more bytes.
+// chargeReplies sets the client's charge to the replies that it holds, plus those that may have arrived in the tunnels,
+// plus n bytes.
 func (c *Client) chargeReplies(n int) {
 	for _, s := range c.streams {
 		if s.busy() {
@@ -124,7 +127,8 @@ func (m *replyMemory) endExchange() {
 
 var replyNoMemory = []byte("-" + resp.ErrWorkingMemory + "\r\n")
 
-// dropped returns the outcome of a call whose reply does not fit into memory. OOM would mean that a write had no effect.
+// dropped returns the outcome of a call whose reply does not fit into memory. A read gets an OOM error. A write gets
+// ErrReplyDropped, because OOM would tell the client that the write had no effect.
 func (c *Call) dropped() ([]byte, error) {
 	if c.writes {
 		return nil, ErrReplyDropped

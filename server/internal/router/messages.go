@@ -24,7 +24,7 @@ type MessageFollower interface {
 // A MessageSource sends this group's notifications and shard messages to the routers that subscribe to them. No method but
 // Sync blocks. It is safe for concurrent use.
 type MessageSource struct {
-	// QueueLimit returns the bytes that the subscriptions of one feed share. It must not block.
+	// QueueLimit returns the size limit of one feed's backlog, which its subscriptions share. It must not block.
 	QueueLimit func() int
 
 	active atomic.Bool // there are feeds
@@ -42,7 +42,7 @@ type messageFeed struct {
 	topics   interest.Set
 	older    bool     // the router runs an older binary, which reports no subscriptions
 	filtered bool     // topics is complete; until then the feed gets everything
-	at       position // of the last notification, as the router counts
+	at       position // the position of the last notification, as the router has computed it
 }
 
 // allMessages stands for the subscriptions of a feed that is not filtered.
@@ -82,7 +82,7 @@ func (ms *MessageSource) findLocked(f Follower) *messageFeed {
 	return nil
 }
 
-// removeLocked replaces ms.feeds, so the caller may be iterating over it.
+// removeLocked removes a feed. It replaces ms.feeds with a copy, so the caller may be iterating over the slice.
 func (ms *MessageSource) removeLocked(feed *messageFeed) {
 	ms.feeds = slices.DeleteFunc(slices.Clone(ms.feeds), func(other *messageFeed) bool { return other == feed })
 	ms.active.Store(len(ms.feeds) > 0)
@@ -126,8 +126,8 @@ func (ms *MessageSource) Filter(f Follower, args [][]byte) error {
 	return err
 }
 
-// relayLocked changes the number of feeds that need a topic. It reports even an unchanged number, because the leader
-// resumes a topic that had a gap only after the next report.
+// relayLocked adds delta to the number of feeds that need a topic. It reports the number to the watchers even if delta
+// is 0. After a gap, the leader sends no more messages for a topic until it is reported again.
 func (ms *MessageSource) relayLocked(t interest.Topic, delta int) {
 	if ms.relayed == nil {
 		ms.relayed = make(map[interest.Topic]int)
@@ -181,7 +181,7 @@ func (ms *MessageSource) AppendMatches(topics []interest.Topic, channel []byte) 
 	return topics
 }
 
-// BeginEntry precedes the notifications of the log entry at index, or those of a read if index is 0.
+// BeginEntry is called before the notifications of the log entry at index, or with 0 before those of a read.
 func (ms *MessageSource) BeginEntry(index uint64) {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
@@ -249,8 +249,8 @@ func (ms *MessageSource) sendLocked(kind EventKind, m *api.Message) {
 	}
 }
 
-// pushPosition tells the router that the next notification follows the one at the given position, unless it can count
-// that itself. It returns the bytes queued.
+// pushPosition sends the router the position of the notification that precedes the next one. It sends nothing if the
+// router has reached that position by counting the notifications itself. It returns the bytes queued.
 func (f *messageFeed) pushPosition(at position) (size int) {
 	if f.at != at {
 		event := newEvent(entryStarts, strconv.AppendUint(nil, at.index, 10), number(at.count))
@@ -265,8 +265,9 @@ func (f *messageFeed) pushGap(t interest.Topic) {
 	f.Push(newEvent(MessagesLost, []byte(t.Name), number(int(t.Kind))))
 }
 
-// Lose tells the routers which of their subscriptions have a gap at this node. A feed that is not filtered ends if
-// gap covers RelayedAllSubscription. A shard channel is passed to gap as a RelayedSubscription.
+// Lose notifies the routers of their subscriptions that have missed messages at this node, as gap reports. It passes a
+// shard channel to gap as a RelayedSubscription. The subscriptions of an unfiltered feed are unknown, so Lose ends such
+// a feed if gap covers RelayedAllSubscription.
 func (ms *MessageSource) Lose(gap api.Gap) {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()

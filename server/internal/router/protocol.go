@@ -36,7 +36,8 @@ const (
 	OpSync    = "@sync" // [channel]
 )
 
-// Filtered is the argument of OpFeed with which a router offers OpFilter. An older node ignores it.
+// Filtered is an optional argument of OpFeed. It means that the router can report its subscriptions with OpFilter. An
+// older node ignores it.
 const Filtered = "filtered"
 
 // The replies to OpRole.
@@ -67,7 +68,8 @@ type Caller struct {
 	NoWait    bool `json:",omitempty"` // a blocking command that must wait gets ErrMustBlock instead
 	// ReportsReads asks for the keys that a script reads without declaring them. An older node ignores it.
 	ReportsReads bool `json:",omitempty"`
-	// Age is how many milliseconds ago a command that uses its arrival time has arrived. An older node ignores it.
+	// Age is how many milliseconds ago the command arrived at the client's node. It is set only for a command whose
+	// effect depends on its arrival time. An older node ignores it.
 	Age int64 `json:",omitempty"`
 }
 

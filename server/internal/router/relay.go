@@ -22,7 +22,7 @@ type relay struct {
 	conn    *tunnel.Conn
 	deliver func(Event)
 	filter  filter                    // unused in a feed of changes
-	unwatch func()                    // stops the calls of filter
+	unwatch func()                    // stops reporting subscriptions to filter
 	renewed atomic.Pointer[time.Time] // when a feed of messages last showed that it works; nil once it is released
 
 	replies chan bool              // the outcome of each OpSync; closed when read returns
@@ -73,22 +73,23 @@ func (fs *Feeds) openRelay(group string, f *feed, link *tunnel.Link) (*relay, er
 	return r, nil
 }
 
-// guard ends a feed of messages that is no longer confirmed, if another node can take over or a new subscriber is waiting.
-// Otherwise the feed outlasts a slow log entry or a long election, because its end would disconnect the subscribers.
+// guard checks a feed of messages every syncInterval until r is released. It ends the feed if the last confirmation is
+// older than Timeout, but only if another node can take over or a new subscriber is waiting. Otherwise the feed stays
+// open through a slow log entry or a long election, because ending it would disconnect the subscribers.
 func (fs *Feeds) guard(group string, r *relay) {
 	time.AfterFunc(syncInterval, func() {
 		switch renewed := r.renewed.Load(); {
 		case renewed == nil:
 		case time.Since(*renewed) > fs.Timeout && (r.filter.isAwaited() || fs.isMisplaced(group, r.link)):
 			_ = r.conn.SetDeadline(time.Now())
-			fallthrough // a confirmation may just be removing the deadline
+			fallthrough // keep checking, because a concurrent confirmation may clear the deadline
 		default:
 			fs.guard(group, r)
 		}
 	})
 }
 
-// renew gives a feed of messages another timeout.
+// renew restarts the timeout that guard enforces on a feed of messages.
 func (r *relay) renew() {
 	if last := r.renewed.Load(); last != nil {
 		r.renewed.CompareAndSwap(last, new(time.Now()))
@@ -109,7 +110,7 @@ func (r *relay) sync() (confirmed, open bool) {
 	}
 }
 
-// release stops reporting subscriptions, and lets the new subscribers go on.
+// release stops reporting subscriptions, and wakes the new subscribers that wait in filter.Sync.
 func (r *relay) release() {
 	r.renewed.Store(nil)
 	r.unwatch()
@@ -205,7 +206,8 @@ func (r *relay) read() {
 		if r.accepts(e) {
 			r.deliver(e)
 		}
-		if unrenewed += len(buf); unrenewed > renewAfter { // the confirmation may be behind a backlog
+		// A confirmation may be queued behind many events, so receiving them also shows that the feed works.
+		if unrenewed += len(buf); unrenewed > renewAfter {
 			unrenewed = 0
 			r.renew()
 		}

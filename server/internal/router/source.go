@@ -22,8 +22,9 @@ const (
 	Notification                      // Name is the channel
 	ShardMessage                      // Name is the channel
 
-	// The next three are not passed to FeedConfig.Deliver.
-	entryStarts   // Name is the log index of the following notifications, or 0 for a read; Payload counts the entry's earlier ones
+	// The next three are not passed to FeedConfig.Deliver. In entryStarts, Name is the log index of the
+	// notifications that follow, or 0 for a read. Payload is the number of the entry's earlier notifications.
+	entryStarts
 	nodeStops     // the feed should move to another node
 	acceptsFilter // the node knows OpFilter
 
@@ -52,9 +53,9 @@ type Source struct {
 
 	Messages MessageSource
 
-	origins  sync.Map // the ID of a routed session to that of its client
+	origins  sync.Map // maps the ID of a routed session to the ID of its client
 	changes  followers
-	awaited  followers   // those of messages that have not called Stay
+	awaited  followers   // the followers of messages that HandOver waits for; see Stay
 	stopping atomic.Bool // set under mu
 
 	mu   sync.Mutex // serializes changes to the followers

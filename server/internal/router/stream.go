@@ -32,7 +32,7 @@ type stream struct {
 	// spoiled means that the session has refused something. It would keep refusing, so that no command overtakes a
 	// refused one, and is replaced after the exchange.
 	spoiled bool
-	// expired means that conn has ended, and that its writes can no longer be logged.
+	// expired means that conn has ended and its lease has expired, so its writes can no longer enter the log.
 	expired bool
 
 	// The exchange in progress.
@@ -98,11 +98,13 @@ func (s *stream) receive(to *inbox) {
 	r.stream = nil
 	switch {
 	case s.ended == errDropped:
-		s.ended, s.spoiled = nil, true // it may have been a refusal
+		s.ended, s.spoiled = nil, true // the dropped reply may have been a refusal
 		r.finish(r.call.dropped())
 	case s.ended != nil:
 		if r.call.writes && s.ended != errGoodbye && !s.expired {
-			s.conn.AwaitExpiry() // proves nothing after an interruption, but that client is being disconnected
+			// Wait until the write can no longer enter the log. If this node has interrupted the read, the wait does
+			// not guarantee that, but then the client is being disconnected anyway.
+			s.conn.AwaitExpiry()
 			s.expired = true
 		}
 		s.spoiled = true

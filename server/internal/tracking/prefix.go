@@ -110,7 +110,8 @@ func (t *Table) broadcastKeys(p *prefix) {
 		}
 		switch n := r.own[c.id]; {
 		case len(r.keys) < len(keys) && permissions != c.permissions:
-			// The client may have cached a withheld key while it could still read it.
+			// The permissions have changed, and now hide some of the keys. The client may have cached such a key under
+			// its old permissions, so flush its whole cache.
 			c.permissions = permissions
 			t.send(c, &payload{all: true})
 		case len(r.keys) == 0:
@@ -131,7 +132,7 @@ type readable struct {
 	own map[int64]int // number of those keys that each client changed
 }
 
-// readableBy selects from keys, which are the pending keys of p in order.
+// readableBy returns the keys that permissions allow reading. keys must be the pending keys of p, sorted.
 func (p *prefix) readableBy(permissions *permission.Permissions, keys []string) readable {
 	if permissions != nil {
 		keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !permissions.CanRead([]byte(key)) })

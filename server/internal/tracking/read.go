@@ -189,7 +189,8 @@ func (t *Table) evict() {
 	t.settled = t.memory()
 }
 
-// maxMemory lets the table shrink only in steps, because its invalidations need memory too. The caller holds mu.
+// maxMemory returns the memory limit of the tracked keys. When free memory drops, the limit falls by only one step for
+// each call of evict, because the invalidation messages for evicted keys need memory too. The caller holds mu.
 func (t *Table) maxMemory() int64 {
 	const minMemory, step = 1 << 20, 4 << 10
 	if t.FreeMemory != nil {
@@ -200,7 +201,7 @@ func (t *Table) maxMemory() int64 {
 	return math.MaxInt64
 }
 
-// memory estimates the size of keys. The caller holds mu.
+// memory estimates the size of t.keys. The caller holds mu.
 func (t *Table) memory() int64 {
 	const keyOverhead, readerBytes = 96, 16
 	return int64(t.keyBytes + keyOverhead*len(t.keys) + readerBytes*t.items)

@@ -108,8 +108,8 @@ type Table struct {
 	clients  map[int64]*Client    // guarded by mu; clients with tracking on
 	keys     map[string][]*Client // guarded by mu; each key's readers, sorted by ID
 	items    int                  // guarded by mu; total number of readers in keys
-	keyBytes int                  // guarded by mu; total length of the keys in keys
-	settled  int64                // guarded by mu; the result of memory after the last evict
+	keyBytes int                  // guarded by mu; total length of the key names
+	settled  int64                // guarded by mu; what memory() returned after the last evict
 	prefixes prefixes             // guarded by mu
 	cached   bool                 // guarded by mu; a key was read since the last flush
 	outgoing []delivery           // guarded by mu; pushed by unlock

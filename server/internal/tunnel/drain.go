@@ -12,7 +12,8 @@ import (
 	"github.com/hashicorp/yamux"
 )
 
-// A tunnel that just closes would leave the connections that were being opened without an answer. So it ends in four steps:
+// If a tunnel simply closed, the connections that were being opened at that moment would get no answer. So a tunnel
+// ends in four steps:
 //
 //  1. The accepting end opens a stream as a notice.
 //  2. The dialing end stops opening connections, and then opens a last stream.
@@ -27,7 +28,7 @@ var errDraining = errors.New("the tunnel is about to end")
 // accepted is the accepting end of a tunnel.
 type accepted struct {
 	session *yamux.Session
-	drains  atomic.Bool  // the peer is another node that answers a notice; an older binary does not
+	drains  atomic.Bool  // the peer is another node, and not an older binary, which ignores the notice
 	open    atomic.Int64 // connections that have not been closed
 }
 
@@ -53,7 +54,7 @@ func (ln *Listener) Drain(ctx context.Context) {
 	wg.Wait()
 }
 
-// finish is step 3.
+// finish runs step 3: it closes last once all other connections of the tunnel are closed.
 func (t *accepted) finish(last *Conn) {
 	for last.release(); t.open.Load() > 0 && !t.session.IsClosed(); {
 		time.Sleep(time.Millisecond)
@@ -61,7 +62,7 @@ func (t *accepted) finish(last *Conn) {
 	last.Close()
 }
 
-// awaitNotice runs steps 2 and 4.
+// awaitNotice waits for the notice of step 1, and then runs steps 2 and 4.
 func (l *Link) awaitNotice() {
 	defer l.Close()
 	if _, err := l.session.AcceptStream(); err != nil {

@@ -34,7 +34,7 @@ func (l *Link) grant(stream *yamux.Stream) {
 		deadline := g.Grant(nil, now)
 		l.granted.Store(int64(g.Granted()))
 		if stamp, err = exchange(stream, deadline); err != nil {
-			l.Close() // its writes would wait forever
+			l.Close() // without renewals, the writes in the tunnel would wait forever
 			return
 		}
 		g.Observe(stamp, lease.Now())
@@ -67,7 +67,7 @@ func acceptLease(stream *yamux.Stream) *lease.Lease {
 	return l
 }
 
-// exchange sends one time, and returns the next that arrives.
+// exchange sends t, and returns the next time that the peer sends.
 func exchange(stream *yamux.Stream, t lease.Time) (lease.Time, error) {
 	if _, err := stream.Write(binary.BigEndian.AppendUint64(nil, uint64(t))); err != nil {
 		return 0, err

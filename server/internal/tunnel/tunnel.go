@@ -21,7 +21,8 @@ import (
 const (
 	// Window is the most unread input that a Conn holds, in bytes.
 	Window = 256 << 10
-	// MaxBuffer is the memory that this input takes, because yamux doubles a buffer that is full.
+	// MaxBuffer is the most memory that a Conn's unread input takes. It is twice Window, because yamux doubles a buffer
+	// that is full.
 	MaxBuffer = 2 * Window
 )
 
@@ -123,9 +124,9 @@ type Conn struct {
 	*yamux.Stream
 	Origin  Origin
 	link    *Link        // nil if the connection was accepted
-	lease   *lease.Lease // nil unless it was
+	lease   *lease.Lease // nil unless the connection was accepted
 	local   bool
-	release func() // removes it from its tunnel's count
+	release func() // removes the connection from its tunnel's count
 	closed  atomic.Bool
 
 	mu        sync.Mutex
@@ -191,8 +192,8 @@ func (c *Conn) Close() error {
 	if c.closed.Swap(true) {
 		return nil
 	}
-	defer c.release() // last, so that a drained tunnel outlasts its connections
-	c.lease.Seal()    // before the peer can notice; see AwaitExpiry
+	defer c.release() // last, so that a draining tunnel does not close before this connection
+	c.lease.Seal()    // before the peer can notice the close; see AwaitExpiry
 	_ = c.SetDeadline(time.Unix(1, 0))
 	return c.Stream.Close()
 }

@@ -1,7 +1,8 @@
 // Package gather runs a read that names no keys in every group of a sharded cluster. It knows no command.
 //
-// Repeat asks the groups until their parts cover every slot exactly once. Its caller supplies the request, the transport
-// and the final error. A Gatherer is the caller for the commands whose parts the state machine computes and merges.
+// Each group answers with a part: its share of the result, and the slots that it covers. Repeat asks the groups until
+// their parts cover every slot exactly once. The caller of Repeat supplies the request, the transport and the error for
+// a timeout. A Gatherer calls Repeat for the commands whose parts the state machine computes and merges.
 //
 // The client's node answers for its own group, and asks the leaders of the others, each of which runs its own barrier.
 // The result thus has every earlier write, but is no snapshot across groups.
@@ -68,7 +69,8 @@ type response struct {
 	Error resp.Error
 }
 
-// codec is gob, which copies a part twice. If either node has no memory for that, the response becomes an OOM error.
+// codec encodes responses with gob, which copies a part twice. If the sender or the receiver has no memory for the
+// copies, codec replaces the response with an OOM error.
 type codec struct {
 	api.Gob
 	machine *fsm.Machine

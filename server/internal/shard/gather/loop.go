@@ -25,21 +25,23 @@ var (
 	ErrOutdated = errors.New("a group is outdated")
 )
 
-// A RetryPolicy limits Repeat. Its durations count from the first miss.
+// A RetryPolicy limits Repeat. Its durations count from the first miss, which is an attempt whose answers do not fit
+// together.
 type RetryPolicy struct {
 	Timeout   time.Duration
-	HoldAfter time.Duration // from then on, each miss calls HoldMoves
+	HoldAfter time.Duration // after this time, Repeat calls HoldMoves whenever slots are omitted or repeated
 	HoldMoves func(api.HoldKind)
 	Err       error // returned after Timeout
 }
 
-// QueryPolicy returns the policy of a query. A hold lasts seconds, so it is the last resort.
+// QueryPolicy returns the policy of a query. HoldMoves pauses slot moves for seconds, so the policy uses it only as a
+// last resort.
 func QueryPolicy(groups api.Groups, err error) RetryPolicy {
 	return RetryPolicy{Timeout: settleTimeout, HoldAfter: settleTimeout / 2, HoldMoves: groups.HoldMoves, Err: err}
 }
 
-// Repeat calls ask until the groups' answers fit together. ask reports a miss with the result of Check, or with
-// ErrOutdated. Any other error is final.
+// Repeat calls ask until the groups' answers fit together. If they do not, ask must return the result of Check, or
+// ErrOutdated. Repeat returns any other error at once, including a group's failure that Check passes on.
 func Repeat[T any](ctx context.Context, p RetryPolicy, ask func() (T, error)) (none T, _ error) {
 	var firstMiss time.Time
 	for backoff := time.Millisecond; ; backoff = min(2*backoff, maxBackoff) {
@@ -59,8 +61,9 @@ func Repeat[T any](ctx context.Context, p RetryPolicy, ask func() (T, error)) (n
 	}
 }
 
-// Check returns nil if the slots that the groups answered for hold every slot exactly once. Only otherwise does it
-// return failure, the error of a group that did not answer, because a group without slots need not be up.
+// Check returns nil if slots, the ranges that the groups answered for, cover every slot exactly once. It then ignores
+// failure, the error of a group that did not answer, because a group without slots need not be up. Otherwise it returns
+// failure or, if that is nil, an error that makes Repeat try again.
 func Check(slots []shard.Range, failure error) error {
 	if shard.CoverOnce(slots) {
 		return nil

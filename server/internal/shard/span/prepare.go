@@ -22,7 +22,7 @@ func (r *Runner) Prepare(s *session.Session, decl *spec.Command, args [][]byte) 
 			return decl, args, err
 		}
 	}
-	if r.Groups != nil && !s.Routes() { // a plain client's node covers every slot itself
+	if r.Groups != nil && !s.Routes() { // for a plain client, the router handles slot moves itself
 		r.holdMoves(decl.Reach)
 	}
 	if decl.Runs == spec.BySHA && s.ShardState().Sharded() && (s.Routes() || s.Port().Routed) {
@@ -31,7 +31,8 @@ func (r *Runner) Prepare(s *session.Session, decl *spec.Command, args [][]byte) 
 	return decl, args, nil
 }
 
-// holdMoves keeps the slots in place for a command that a cluster client sends to every group in turn.
+// holdMoves pauses slot moves for a command such as DBSIZE or SCAN, which a cluster client sends to one group after
+// another. A slot that moved in between would be missed or seen twice.
 func (r *Runner) holdMoves(reach spec.Reach) {
 	switch reach {
 	case spec.CountsKeys:
@@ -41,8 +42,9 @@ func (r *Runner) holdMoves(reach spec.Reach) {
 	}
 }
 
-// borrowSession makes a session of RAFT.ONCE usable in this group, unless the command belongs to another group. An error
-// that clients retry also fails the slot in the rest of the pipeline, to keep the order.
+// borrowSession borrows a RAFT.ONCE session from the home group, so that this group can use it. It does nothing if the
+// command belongs to another group. After an error that clients retry, the rest of the pipeline's commands for the slot
+// fail too, so that they cannot overtake the retry.
 func (r *Runner) borrowSession(s *session.Session, id uint64, decl *spec.Command, args [][]byte) error {
 	s.Batch().Flush()
 	gate, c := &s.Batch().Gate, route.NewCommand(decl, args)
@@ -72,10 +74,10 @@ func (r *Runner) supplyScript(s *session.Session, decl *spec.Command, args [][]b
 		return decl, args
 	}
 	if key, keyed := spec.FirstKey(decl, args); keyed && s.CheckSlot(resp.Slot(key)) != nil {
-		s.Batch().AwaitScripts() // the slot's group looks for it in all groups
+		s.Batch().AwaitScripts() // the group that owns the slot will search all groups for the script
 		return decl, args
 	}
-	s.Batch().Flush() // an earlier command may bring the script
+	s.Batch().Flush() // an earlier command in the batch may cache the script
 	text, found := r.Machine.ScriptText(name)
 	if !found {
 		_ = s.Batch().UseRouter(nil, func(ctx context.Context, c *router.Client, caller router.Caller) error {

@@ -82,7 +82,9 @@ func (r *Runner) inEachGroup(s *session.Session, decl *spec.Command, args [][]by
 		return err
 	}
 	if _, isReply := errors.AsType[resp.Error](err); err != nil && !isReply {
-		s.Batch().Refusal = err // a client that repeats the flush must not delete the pipeline's later writes
+		// Fail the rest of the pipeline. Otherwise a client that retries the flush would delete the pipeline's later
+		// writes.
+		s.Batch().Refusal = err
 	}
 	if r.Tracking.Active() {
 		r.Tracking.FlushAll()
