@@ -118,9 +118,9 @@ func (n *Node) LoadsAsMember(s *system.State) bool {
 // SetRequiresLogin records whether the node's configuration gives the default user a password. Call it before Start.
 func (n *Node) SetRequiresLogin(required bool) { n.state.RequiresLogin = required }
 
-// SetRebuilding sets the function that reports whether the node still rebuilds its search indexes after a start or a
-// snapshot. Its peers are not safe to stop meanwhile. replaying means that committed entries remain to be applied. The
-// function must not block.
+// SetRebuilding sets the function that reports whether the node is still rebuilding its search indexes after a start or
+// a snapshot. While it is, the node cannot stand in for a peer that is about to stop. The replaying argument is true if
+// committed entries remain to be applied. The function must not block.
 func (n *Node) SetRebuilding(rebuilding func(replaying bool) bool) {
 	n.state.Rebuilding.Store(&rebuilding)
 }
@@ -284,13 +284,14 @@ func (n *Node) DiskLow() bool { return n.disk.Low() || n.reclaimer.Compacting() 
 // MemoryLimits returns the limits that the other voters' memory imposes on writes.
 func (n *Node) MemoryLimits() api.MemoryLimits { return n.peers.MemoryLimits() }
 
-// ExpectedFootprint estimates the memory of the keyspace without tiering and of the search indexes, once this node has
-// caught up.
+// ExpectedFootprint estimates how much memory this node will need once it has caught up: for the keyspace with no value
+// cold, and for the search indexes.
 func (n *Node) ExpectedFootprint() (keys, search int64) {
 	return n.peers.Capacities.ExpectedFootprint()
 }
 
-// AbandonEntry keeps the exit of the process from counting against the running log entry.
+// AbandonEntry is called before a deliberate exit, so that the next start does not take the exit for a crash caused by
+// the log entry being applied.
 func (n *Node) AbandonEntry() { n.watchdog.Abandon() }
 
 // Ports returns the additional client addresses that a member has reported.

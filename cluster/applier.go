@@ -64,7 +64,8 @@ type applier struct {
 	unpaced    int           // bytes of entries since the last call of PaceAllocations
 }
 
-// paceBytes is how much of the log is applied between two checks for garbage, of which a replay produces much.
+// paceBytes is how many bytes of entries are applied between two calls of PaceAllocations. Replaying the log produces
+// garbage quickly.
 const paceBytes = 1 << 20
 
 var errBroken = errors.New("this node stopped at an entry that it could not apply")

@@ -95,7 +95,7 @@ func (n *Node) registerRepairHandlers() {
 		return n.auditor.HandleAudit(ctx)
 	})
 	rpc.Handle(n.trans, repair.TopicDigest, false, func(ctx context.Context, r repair.DigestRequest) (repair.DigestReply, error) {
-		if n.divergence.ForkIndex() > 0 { // it will never apply the audit's entry
+		if n.divergence.ForkIndex() > 0 { // a forked node will never apply the audit's entry
 			return repair.DigestReply{Form: fsm.DigestForm, Forked: true}, nil
 		}
 		sum, err := n.auditor.Digest(ctx, r)

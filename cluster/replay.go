@@ -20,11 +20,14 @@ const (
 	memoryPerEntry = 32 << 20
 	// queuedPerEntry, times the entries of a batch, is roughly how much of the log may wait for the applier.
 	queuedPerEntry = 512 << 10
-	// Entries up to smallEntry stay within that amount even if they fill hashicorp/raft's queue.
+	// Entries up to smallEntry are not paced. They stay within that allowance even if they fill hashicorp/raft's queue
+	// of 128 batches.
 	smallEntry = queuedPerEntry / 128
-	// maxPaceWait bounds each wait for the applier, which may have nothing to apply, while Raft's main loop has other work.
+	// maxPaceWait bounds each wait for the applier. The applier may have nothing to apply, and the wait keeps Raft's
+	// main loop from its other work.
 	maxPaceWait = 100 * time.Millisecond
-	// From overfullFactor times the amount, the wait lasts while an entry is being applied, up to maxOverfullWait.
+	// If more than overfullFactor times the allowance is unapplied, GetLog keeps waiting for as long as the applier is
+	// busy, up to maxOverfullWait.
 	overfullFactor, maxOverfullWait = 3, 30 * time.Second
 )
 
@@ -72,7 +75,8 @@ func (l *pacedLog) GetLog(index uint64, e *raft.Log) error {
 	return nil
 }
 
-// add counts e until it is applied. A leader may also read it for its followers.
+// add counts e until it is applied. It ignores an entry that is already counted, because a leader also reads entries
+// for its followers.
 func (l *pacedLog) add(e *raft.Log) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -233,8 +233,9 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 	return report
 }
 
-// describeBranches returns the branches for the operator. The recovery of a forked node beside its cluster is stored as
-// a restore, because it replaces nothing, so only the data directory knows which command made it.
+// describeBranches returns the branches as the operator should see them. If a forked node is recovered while its
+// cluster still runs, the branch is stored as a restore, because it replaces nothing. describeBranches shows it as a
+// recovery if the data directory's provenance says so.
 func describeBranches(branches []system.Branch, id datadir.Identity) []system.Branch {
 	last := len(branches) - 1
 	if last < 0 || branches[last].Cluster != id.Cluster || id.Provenance == nil || id.Provenance.Operation != string(system.CauseRecover) {

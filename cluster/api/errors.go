@@ -17,9 +17,9 @@ var (
 	ErrExpired error = &UnavailableError{Err: ErrNoLeader, Cause: "the command did not reach the log in time"}
 	// ErrInstallFailed is the form of ErrNoLeader for a follower that has a leader, but cannot catch up with it.
 	ErrInstallFailed = &UnavailableError{Err: ErrNoLeader, Cause: "this node has failed to install the leader's snapshot"}
-	// ErrUnknownOutcome means that the command may have been applied, or may still be applied. But it is never applied after a
-	// write that is submitted later to any node of its group. So whoever has sent a write to another node must let its lease
-	// expire before returning this error; see package lease.
+	// ErrUnknownOutcome means that the command may have been applied, or may still be applied. It is never applied
+	// after a write that is submitted later to any node of its group. To keep that promise, a node that has forwarded a
+	// write must wait for the write's lease to expire before it returns this error; see package lease.
 	ErrUnknownOutcome = errors.New("outcome unknown")
 	// ErrTooLarge means that the proposal exceeds the size limit.
 	ErrTooLarge = errors.New("command exceeds the maximum entry size")

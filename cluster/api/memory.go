@@ -17,12 +17,13 @@ type Memory struct {
 	// MaxData is the largest keyspace that the node can hold and load, and CacheSize the size at which
 	// a cache must evict. Neither depends on buffers or snapshots. Older binaries report 0.
 	MaxData, CacheSize int64 `json:",omitempty"`
-	// MaxFootprint is the real memory that the node has for a keyspace of any kind. Older binaries report 0.
+	// MaxFootprint is the real memory that the node has for its keyspace, including the overhead that maxmemory does
+	// not count. Older binaries report 0.
 	MaxFootprint int64 `json:",omitempty"`
 	// Search is the memory of the node's search indexes, once they are built. Older binaries report 0.
 	Search int64 `json:",omitempty"`
-	// Definitions is the memory of the scripts, libraries and search catalog that the sizes above allow for, and at least 1.
-	// Older binaries report 0.
+	// Definitions is the memory of the scripts, libraries and search catalog when the sizes above were computed. It is
+	// at least 1, because older binaries report 0.
 	Definitions int64 `json:",omitempty"`
 	// Critical is set if the node is so short of memory that not even a cache may grow.
 	Critical bool `json:",omitempty"`
@@ -61,7 +62,8 @@ func (m Memory) Limits(member string, data int64) MemoryLimits {
 	return l
 }
 
-// Values that cannot go cold again leave 1/thawMarginDivisor of the memory for data free.
+// When a member's disk is full, values that writes load back into memory cannot go cold again. Such loads must leave
+// 1/thawMarginDivisor of the member's memory for data free.
 const thawMarginDivisor = 8
 
 // cachePercentOfDisk is how much of Tier.Disk a cache fills before it evicts.
@@ -77,7 +79,8 @@ type MemoryLimits struct {
 	// With data tiering, the member with the least memory holds Capacity minus Cold there, and Capacity can rise by
 	// Spill as more values go cold.
 	Cold, Spill int64
-	// Thaw is the memory that a member whose Tier is Blocked has for the values that writes bring back, or 0 for no limit.
+	// Thaw limits the bytes of cold values that writes may load back into memory while a member's Tier is Blocked. 0
+	// means no limit.
 	Thaw int64
 	// Definitions is the lowest Memory.Definitions, or 0 if no member has reported any.
 	Definitions int64
@@ -102,8 +105,8 @@ func (l MemoryLimits) Combine(other MemoryLimits) MemoryLimits {
 	return l
 }
 
-// WithDefinitions lowers the limits by what the scripts, libraries and search catalog have grown since the members
-// reported. size is their current memory.
+// WithDefinitions lowers the limits by the growth of the scripts, libraries and search catalog since the members
+// reported. size is the memory that those definitions take now.
 func (l MemoryLimits) WithDefinitions(size int64) MemoryLimits {
 	if grown := size - l.Definitions; grown > 0 && l.Definitions != 0 {
 		l.Capacity = max(l.Capacity-grown, l.Cold+1)
@@ -126,9 +129,9 @@ type MemberCapacity struct {
 	MaxData, CacheSize, Disk int64 `json:",omitempty"`
 	// Used is the footprint of the member's keyspace with no value cold, or 0 from older binaries.
 	Used int64 `json:",omitempty"`
-	// Search is the memory of its search indexes.
+	// Search is the memory of the member's search indexes.
 	Search int64 `json:",omitempty"`
-	// Definitions is the Memory.Definitions that Footprint allows for.
+	// Definitions is the member's Memory.Definitions when Footprint was computed.
 	Definitions int64 `json:",omitempty"`
 	// Outgrown is set if the cluster's data was already too large for the member when it last responded.
 	Outgrown bool `json:",omitempty"`
@@ -140,9 +143,9 @@ type MemberCapacity struct {
 type DownVoter struct {
 	ID       string `json:"id"`
 	Capacity int64  `json:"capacity_bytes"` // the largest keyspace that it can load
-	// Smaller is set if it holds clearly less than the reporting node.
+	// Smaller is set if the voter's capacity is clearly below that of the reporting node.
 	Smaller bool `json:"smaller,omitempty"`
-	// CountsFor is the time for which Capacity still applies, or 0.
+	// CountsFor is how much longer Capacity limits the cluster's data, in seconds, or 0 if it no longer does.
 	CountsFor float64 `json:"counts_for_seconds"`
 }
 

@@ -54,7 +54,8 @@ type Subscribers interface {
 	EachPattern(visit func(pattern string, clients int))
 	// WatchSubscriptions reports the node's subscriptions to w, and then every change to them, until stop is called.
 	WatchSubscriptions(w SubscriptionWatcher) (stop func())
-	// MessageQueueLimit returns the bytes that the subscriptions of one queue share; see interest.Limit.
+	// MessageQueueLimit returns the size of the message queue to a node, in bytes. All subscriptions of that node share
+	// it; see interest.Limit.
 	MessageQueueLimit() int
 	// ReportGap disconnects the subscribers that have missed published messages. They get no later message.
 	ReportGap(gap Gap)
@@ -74,6 +75,6 @@ type Subscription struct {
 type SubscriptionWatcher interface {
 	// Changed records a new number of subscribers, which may be 0. It never blocks.
 	Changed(s Subscription)
-	// Sync waits until that node knows of all earlier changes, or the connection to it has failed.
+	// Sync waits until the sending node knows of all earlier changes, or the connection to it has failed.
 	Sync(ctx context.Context)
 }

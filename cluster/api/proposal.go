@@ -35,8 +35,8 @@ type Proposal struct {
 	// Users is the ACL revision that authorized a forwarded proposal. If its user has changed since,
 	// the outcome is ErrOutdated. UserTag is the system.Tag of that user, or 0 to stand for any user.
 	Users, UserTag uint64
-	// Lease is set if the client waits at another node. The proposal is logged only while the lease is valid. Proposals
-	// that are submitted together must share it.
+	// Lease is set if another node has forwarded the proposal. The proposal is logged only while the lease is valid.
+	// Proposals that are submitted together must have the same lease.
 	Lease *lease.Lease
 	// Done is called exactly once and must not block. It receives either the concatenated RESP
 	// replies, valid only during the call, or one of this package's errors. ErrUnknownOutcome means
@@ -50,7 +50,7 @@ type Proposal struct {
 	progress *progress // nil until Advance is called
 }
 
-// Entries returns the parts of some groups of proposals that are logged.
+// Entries yields the entry.Proposal of each proposal in groups, which is the part that goes into the log.
 func Entries(groups ...[]Proposal) iter.Seq[*entry.Proposal] {
 	return func(yield func(*entry.Proposal) bool) {
 		for _, ps := range groups {

@@ -71,7 +71,8 @@ type MemberStatus struct {
 	ForkIndex uint64
 }
 
-// DescribeFork describes a node with a ForkIndex. The node is the subject that the result lacks.
+// DescribeFork describes a node with a ForkIndex. The result is a sentence without its subject, so the caller puts the
+// node's name before it.
 func DescribeFork(index uint64) string {
 	return fmt.Sprintf("holds another history than the leader from log index %d, and keeps it until an operator discards it; see raftkv help two-histories", index)
 }

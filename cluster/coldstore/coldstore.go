@@ -84,7 +84,7 @@ func (fs *files) Append(values [][]byte, refs []fsm.ColdRef) error {
 	for _, value := range values {
 		size += len(value) + tagSize
 	}
-	buf := slices.Grow(fs.buf[:0], size) // Seal would copy the buffer for every value
+	buf := slices.Grow(fs.buf[:0], size) // grow once, or Seal would copy the buffer for every value
 	for i, value := range values {
 		if f.Size+int64(len(buf)) > math.MaxUint32 {
 			return fmt.Errorf("%d values are too large for one file", len(values))

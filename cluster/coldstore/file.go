@@ -103,7 +103,8 @@ func nonceOf(buf *[12]byte, ref fsm.ColdRef) []byte {
 
 // read returns a value in new memory.
 func (f *file) read(ref fsm.ColdRef) ([]byte, error) {
-	defer endBlocked(beginBlocked()) // a filesystem or a virus scanner can block even fetch
+	// Track the whole read. Although fetch should not wait for the disk, a filesystem or a virus scanner can block it.
+	defer endBlocked(beginBlocked())
 	sealed := make([]byte, ref.Len+tagSize)
 	if !fetch(f.File, sealed, int64(ref.Offset)) {
 		if n, err := f.readAt(sealed, ref); n < len(sealed) {

@@ -70,7 +70,8 @@ func openRemaining(dir string, manifest []byte) (map[uint32]*file, error) {
 		switch f.File, err = os.Open(filepath.Join(dir, fileName(info.Number))); {
 		case err == nil:
 			opened[info.Number] = f
-		case !errors.Is(err, os.ErrNotExist): // a lack of permission or descriptors loses no value
+		case !errors.Is(err, os.ErrNotExist):
+			// A permission error or a lack of file descriptors does not mean that the file's values are lost.
 			closeAll(opened)
 			return nil, err
 		}

@@ -15,8 +15,9 @@ import (
 // MinLimit is the smallest result of Limit.
 const MinLimit = 64 << 20
 
-// Limit returns the bytes that the subscriptions of one queue share; see Exceeds. clientLimit is the hard limit for one
-// subscriber's output, or 0 for none. A busy subscription may queue that much, unless the result would exceed memory.
+// Limit returns the size of a queue in bytes, which its subscriptions share; see Exceeds. clientLimit is the hard limit
+// for one subscriber's output, or 0 for none. The result is twice clientLimit, so that a single busy subscription can
+// queue clientLimit bytes. It is capped at memory, but is never below MinLimit.
 func Limit(clientLimit, memory int64) int {
 	if clientLimit > 0 && clientLimit < memory/2 {
 		memory = 2 * clientLimit
@@ -32,9 +33,9 @@ func IsMarker(m *api.Message) bool {
 	return m.Shard && bytes.HasPrefix(m.Channel, []byte(MarkerPrefix))
 }
 
-// Exceeds reports whether a subscription that occupies own bytes of a queue has used up its share of limit. The
-// share is the part of limit that is still free. One busy subscription therefore gets half of it, and leaves
-// the rest to the others. A small share always remains, until the queue holds four times the limit.
+// Exceeds reports whether a subscription that occupies own of the queued bytes has used up its share of limit. A
+// subscription may occupy as much as is still free. A single busy subscription therefore gets half of limit, and leaves
+// the rest to the others. Each subscription may always use limit/256, until the queue holds four times the limit.
 func Exceeds(own, queued, limit int) bool {
 	return min(own, queued) > max(limit-queued, limit/256) || queued > 4*limit
 }
@@ -49,11 +50,11 @@ type Topic struct {
 type Entry struct {
 	Topic
 	Clients int
-	// Lost means that the node is being told to disconnect the subscribers, so they need no more messages.
-	// The node's next report of the topic clears it.
+	// Lost is set once a message for this topic has been dropped. The node is told to disconnect the subscribers, so
+	// they need no more messages. The node's next report of the topic clears Lost.
 	Lost bool
 
-	queued int // bytes of the queue
+	queued int // bytes of the queued messages that match the topic
 }
 
 // A Set holds the subscriptions of one node. The zero value is empty. It is not safe for concurrent use.
@@ -64,10 +65,10 @@ type Set struct {
 	charged int      // sum of their sizes
 }
 
-// A charge covers consecutive messages of the queue, until their size reaches minCharged.
+// A charge accounts for a run of consecutive messages in the queue. A new charge starts once size reaches minCharged.
 type charge struct {
 	size  int
-	bytes map[*Entry]int // of the messages that match each entry
+	bytes map[*Entry]int // for each entry, the size of the messages that match it
 }
 
 // Put records the number of subscribers of a topic, which may be 0.

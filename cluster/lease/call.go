@@ -8,9 +8,11 @@ import (
 	"time"
 )
 
-// This file covers writes that travel as a single request. Nothing can renew their leases, so they are resent instead.
+// This file covers writes that travel as a single request. Their leases cannot be renewed, so a write whose lease has
+// expired is sent again under a new one.
 
-// Size is the length of a stamp from Stamp, and of a grant from Call. Each is a process ID and a Time.
+// Size is the length of an encoded stamp (a reading of the receiver's clock) or grant (a deadline on that clock). Each
+// consists of a process ID and a Time.
 const Size = 16
 
 // processID tells this process's clock from that of an earlier process, or of another node at the same address.
@@ -18,7 +20,7 @@ var processID = rand.Uint64()
 
 var errMalformed = errors.New("malformed stamp")
 
-// Stamp returns the receiver's answer to the first step of Call.
+// Stamp returns an encoded reading of this process's clock. A receiver sends it in answer to the first step of Call.
 func Stamp() []byte { return encode(processID, Now()) }
 
 // Accept returns the Lease for a grant from Call. It is expired if the grant is malformed or meant for another process.
@@ -43,9 +45,10 @@ const (
 	Pending
 )
 
-// Call sends a write under a lease that ends no later than the one in ctx. It gets a Stamp from the receiver, and passes a grant
-// to send. While the outcome is Late, it repeats both steps with a lease of twice the length, so a slow link or a long queue
-// only delays the write. After Pending, it waits for the lease to expire, even if ctx is done.
+// Call sends a write under a lease that ends no later than the one in ctx. It calls stamp to get the receiver's clock
+// reading (see Stamp), and then calls send with a grant, which is the write's deadline on that clock. While the outcome
+// is Late, Call repeats both steps with a lease of up to twice the length, so a slow link or a long queue only delays
+// the write. If the outcome is Pending, Call waits for the lease to expire, even if ctx is done.
 //
 // An error comes from stamp, and means that no request has had an effect.
 func Call(ctx context.Context, stamp func() ([]byte, error), send func(grant []byte) Outcome) error {
@@ -73,7 +76,8 @@ func Call(ctx context.Context, stamp func() ([]byte, error), send func(grant []b
 		if upstream.State(Now()) != Valid {
 			return nil
 		}
-		length = min(length, time.Duration(Now()-asked)) // a refusal that came early must not lengthen the next lease
+		// Double only the time that this attempt took, so that quick refusals do not lengthen the next lease.
+		length = min(length, time.Duration(Now()-asked))
 	}
 }
 

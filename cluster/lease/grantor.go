@@ -5,11 +5,12 @@ import "time"
 const (
 	// RenewInterval is how often a sender should renew a lease under which writes are pending.
 	RenewInterval = 500 * time.Millisecond
-	// IdleInterval is how often a sender without pending writes should ask for a stamp, so that it has a usable one.
+	// IdleInterval is how often a sender without pending writes should ask for a stamp (see Grantor), so that it has a
+	// recent one for its next write.
 	IdleInterval = 4 * time.Second
 
-	// A lease lasts for MinLength and lengthTrips round trips, up to MaxLength. That is also the longest that the sender has
-	// to delay an unknown outcome.
+	// A lease lasts for MinLength plus lengthTrips round trips, up to MaxLength. The length of a lease is also the
+	// longest that the sender has to wait before it reports an unknown outcome.
 	MinLength, MaxLength = 2 * time.Second, 8 * time.Second
 	lengthTrips          = 3
 
@@ -17,8 +18,9 @@ const (
 	driftDivisor = 10
 )
 
-// A Grantor is the sender's end of the leases at one receiver. It translates deadlines to the receiver's clock by means of a
-// stamp, which is a reading of that clock. A stamp was read before it arrived, so a translated deadline is never too late.
+// A Grantor is the sender's end of the leases at one receiver. It translates deadlines to the receiver's clock by means
+// of a stamp, which is a reading of that clock. The receiver's clock has advanced further while the stamp was in
+// transit, so a translated deadline errs only on the early side.
 //
 // The caller must serialize the calls, and must use a new Grantor if the receiver may have restarted.
 type Grantor struct {
@@ -47,19 +49,21 @@ func (g *Grantor) Observe(stamp, now Time) {
 	if g.asked != Never {
 		g.trips, g.asked = [2]time.Duration{time.Duration(now - g.asked), g.trips[0]}, Never
 	}
-	if stamp >= g.translate(now) { // otherwise it was delayed
+	if stamp >= g.translate(now) { // ignore a delayed stamp, which would give earlier deadlines
 		g.stamp, g.stampAt = stamp, now
 	}
 }
 
-// Grant returns a deadline on the receiver's clock, for writes that this node holds under upstream. The deadline is never after
-// that of upstream, so the first sender's wait covers all hops. Deadlines stop advancing while the receiver is silent, so
-// the wait overlaps the timeout that detects the silence.
+// Grant returns a deadline on the receiver's clock, for writes that this node itself received under the lease upstream.
+// The deadline is never after that of upstream, so the first sender's wait covers all hops. Deadlines stop advancing
+// while the receiver does not answer. By the time the sender's own timeout fires, part or all of the lease has
+// therefore run out already.
 func (g *Grantor) Grant(upstream *Lease, now Time) Time {
 	if g.asked != Never {
 		now = g.asked
 	}
-	return g.grantUntil(upstream, now.Add(lengthFor(min(g.trips[0], g.trips[1])))) // a single long trip may be a pause
+	// Use the shorter of the last two round trips, because a single long one may be due to a paused process.
+	return g.grantUntil(upstream, now.Add(lengthFor(min(g.trips[0], g.trips[1]))))
 }
 
 // Granted returns the time on this node's clock by which all deadlines from Grant have passed.

@@ -44,8 +44,8 @@ const (
 	Expired
 )
 
-// A Lease is the receiver's record of until when a sender waits for its writes. A nil Lease is always valid, and stands for a
-// client of this node. A Lease is safe for concurrent use.
+// A Lease is the receiver's record of the deadline until which a sender waits for its writes. A nil Lease is always
+// valid, and stands for a client of this node. A Lease is safe for concurrent use.
 type Lease struct {
 	id       uint64
 	parent   *Lease       // if not nil, it supplies the deadline until Seal
@@ -113,7 +113,8 @@ func (l *Lease) read() (deadline Time, final bool) {
 		return math.MaxInt64, false
 	}
 	if l.parent != nil {
-		if deadline, final = l.parent.read(); !l.sealed.Load() { // in this order, so that no extension after Seal counts
+		// Read the parent before l.sealed, so that an extension of the parent after l.Seal is never returned.
+		if deadline, final = l.parent.read(); !l.sealed.Load() {
 			return deadline, final
 		}
 	}

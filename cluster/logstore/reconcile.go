@@ -111,9 +111,9 @@ func (r *ReconciledLog) AdjustRequest(req *raft.AppendEntriesRequest) {
 		req.PrevLogEntry, req.PrevLogTerm = 0, 0
 	}
 	if compacted := r.compacted.Load(); compacted > 0 && req.PrevLogEntry <= compacted {
-		// hashicorp/raft rejects a request that starts before the log does, and the leader would move
-		// back forever. Compacted entries are committed, and package history has already refused a leader
-		// that has others.
+		// hashicorp/raft rejects a request that starts before the log does, and the leader would move back forever.
+		// Skipping compacted entries is safe: they are committed, and package history has already refused any leader
+		// whose committed entries differ.
 		for len(req.Entries) > 0 && req.Entries[0].Index <= compacted {
 			req.Entries = req.Entries[1:]
 		}

@@ -9,15 +9,17 @@ import (
 
 var errNotStaged = errors.New("the staged snapshot was withdrawn")
 
-// A StagedSnapshot lets hashicorp/raft install a snapshot that is already on disk, without copying it. It is the empty
-// content of an InstallSnapshot request whose size is 0.
+// A StagedSnapshot lets hashicorp/raft install a snapshot that is already on disk, without copying it. The caller
+// passes it as the body of an InstallSnapshot request of size 0. Raft then gets the finished sink from Create, and
+// copies nothing into it.
 type StagedSnapshot struct {
 	sink  *sink
 	taken bool // Create has returned sink; guarded by Snapshots.mu
 }
 
-// Stage makes the next Create for the same index and term return complete, a sink of s that has received its whole
-// content. Until Withdraw, the caller must keep all other snapshots of that index from being created.
+// Stage makes the next Create for the same index and term return the given sink. That sink must come from s, and must
+// already hold the whole snapshot. Until Withdraw, the caller must keep all other snapshots of that index from being
+// created.
 func (s *Snapshots) Stage(complete raft.SnapshotSink) *StagedSnapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()

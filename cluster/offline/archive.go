@@ -93,8 +93,8 @@ func (r *Recovery) archive(name string) error {
 	return ignoreNotExist(os.Rename(filepath.Join(r.dir, r.old.StoresIn, name), filepath.Join(r.archiveDir(), name)))
 }
 
-// archiveMarks moves aside the marker of a fork. If the node starts without data, it also moves the other files that
-// describe the old state. With the old users, the node would serve before it has caught up.
+// archiveMarks moves aside the marker of a fork. If the node will start without data, it also moves the other files
+// that describe the old state. If the old users file stayed, the node would serve clients before it has caught up.
 func (r *Recovery) archiveMarks(id datadir.Identity) (err error) {
 	names := markFiles
 	if id.State != datadir.Joiner {

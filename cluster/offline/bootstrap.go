@@ -131,7 +131,8 @@ func (r *Recovery) writeSnapshot(stores string, id datadir.Identity) error {
 	members := []system.Member{r.firstMember(id)}
 	timeline := r.branch(system.Branch{Cluster: id.Cluster, Cause: system.CauseRecover, Time: time.Now().UnixMilli()}, members)
 	rebootstrap := r.machine.Rebootstrap
-	if r.IsBesideCluster() { // its group still runs, so the copy could never be added again
+	// The node's group is still running, so this copy can never rejoin a sharded cluster as that group.
+	if r.IsBesideCluster() {
 		rebootstrap = r.machine.RebootstrapAlone
 	}
 	if err := rebootstrap(id.Cluster, members); err != nil {

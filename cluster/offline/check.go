@@ -36,7 +36,8 @@ func Check(dir string, keys *keyring.Keyring) (*Report, error) {
 	if err == nil {
 		r.loadSnapshot()
 	}
-	if err == nil && r.forkIndex > 0 { // not a finding of check, because a recovery needs no remedy first
+	// The fork is reported here and not in check, because recovery also calls check, and a fork must not hinder it.
+	if err == nil && r.forkIndex > 0 {
 		r.addFinding(fmt.Errorf("%s: this node %s", filepath.Join(dir, datadir.DivergedFile), api.DescribeFork(r.forkIndex)))
 	}
 	return r, err

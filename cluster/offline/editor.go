@@ -24,7 +24,7 @@ type editor struct {
 
 	chunks       assembler
 	unverified   []uint64 // entries whose WATCH transactions were run although their original outcome is unknown
-	unsureChains []uint64 // entries whose chains may have stopped elsewhere than originally
+	unsureChains []uint64 // entries whose chains may stop at a different command in the replay
 	newlyFailing []uint64 // entries in which more commands fail than originally
 }
 
@@ -103,8 +103,9 @@ func (e *editor) ignoreWatches(index uint64, b *entry.Batch) {
 	}
 }
 
-// unlinkChains keeps the chains of b from stopping, because forceOutcome removes the commands that they did not reach.
-// If the original outcome is unknown, the chains remain as the best guess.
+// unlinkChains clears the chain IDs in b, so that no chain stops early in the replay. Stopping is not needed, because
+// forceOutcome removes the commands that the chains did not reach originally. If the original outcome is unknown, the
+// chains remain as the best guess.
 func (e *editor) unlinkChains(index uint64, b *entry.Batch) {
 	for i := range b.Proposals {
 		if p := &b.Proposals[i]; e.known != nil {

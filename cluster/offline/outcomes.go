@@ -79,11 +79,12 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 		_, isChunk := chunk.Of(p)
 		applied, deferred := cut.Defers(b, i)
 		for j := range p.Commands {
-			ours := j < len(replies) && !p.Commands[j].ScriptError // a script's own error may have any text
+			// ours is set if an error reply comes from the server. A script's own error can imitate any text.
+			ours := j < len(replies) && !p.Commands[j].ScriptError
 			switch {
 			case p.Chain != 0 && p.Commands[j].Unserved:
 				if !stopped[p.Chain] && foundNoData(m, p, j) {
-					out.failed++ // as its placeholder will
+					out.failed++ // the skippedCommand that replaces it in the replay fails too
 					out.blocked = append(out.blocked, commandPosition{i, j})
 				} else {
 					out.notRun = append(out.notRun, commandPosition{i, j})
@@ -108,8 +109,8 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 	return out
 }
 
-// foundNoData reports whether command j of p, which has stopped its chain, ran first. It did not if other clients
-// were blocked on its keys, or if its slot was not served.
+// foundNoData reports whether command j of p, which has stopped its chain, did so because it ran and found no data. The
+// command did not run if other clients were blocked on its keys, or if its slot was not served.
 func foundNoData(m *fsm.Machine, p *entry.Proposal, j int) (ran bool) {
 	m.Takes(&entry.Proposal{Commands: p.Commands[j : j+1]}, func(_ int, key []byte) {
 		shards, slot := m.Shards(), resp.Slot(key)
@@ -145,8 +146,8 @@ func isRejection(reply resp.Value) bool {
 		bytes.HasPrefix(reply.Str, []byte("EXECABORT ")))
 }
 
-// wasDeclined reports whether reply means that the command had no effect because of the script cache or the stored replies.
-// Both may hold more in a replay, which has no memory limit.
+// wasDeclined reports whether reply means that the command had no effect because of what the script cache or the stored
+// idempotent replies held. The command might succeed in a replay, where no memory limit applies to either.
 func wasDeclined(reply resp.Value) bool {
 	text := resp.Error(reply.Str)
 	return reply.Kind == resp.KindError && (text == fsm.ErrNoScript || text == resp.ErrTooManyIdempotencyKeys || text == resp.ErrSeqTooOld)

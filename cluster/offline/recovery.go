@@ -106,10 +106,12 @@ func OpenRecovery(ctx context.Context, dir string, peers PeerOptions, plan Plan)
 		return r, nil
 	}
 	wasBeside := r.IsBesideCluster()
-	if err := r.checkVoters(ctx, peers); err != nil { // the replayed state has additional addresses
+	// Probe again, because the replayed state has revealed more addresses of voters.
+	if err := r.checkVoters(ctx, peers); err != nil {
 		return nil, err
 	}
-	if r.IsBesideCluster() != wasBeside { // the notes describe the other kind of recovery
+	// The notes so far were written for the result of the first probe, and would now be wrong.
+	if r.IsBesideCluster() != wasBeside {
 		return nil, errors.New("the other voters answered only one of two probes; stop them, or pass their Raft addresses to --ask; nothing was changed")
 	}
 	return r, nil

@@ -11,7 +11,8 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// InexactReplay names the Risk that keys which are not listed as lost differ from what the old cluster had.
+// InexactReplay names the Risk that some keys differ from what the old cluster had, although they are not listed as
+// lost.
 const InexactReplay = "inexact-replay"
 
 var errSkipWithDamage = errors.New("--skip needs the original outcome of each command, which is unknown without the damaged cold values; " +

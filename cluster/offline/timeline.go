@@ -16,7 +16,9 @@ func (r *Recovery) branch(b system.Branch, members []system.Member) system.Timel
 	old := r.machine.Timeline()
 	b.Parent, b.Index, b.Kept, b.Node = r.Report.ClusterID, r.Report.Last().Index, r.machine.AppliedAt(), r.Report.NodeID
 	if r.IsBesideCluster() {
-		b.Cause = system.CauseRestore // the only stored cause that replaces nothing, also for older binaries
+		// Store the branch as a restore. No other cause tells all binaries, including older ones, that the new cluster
+		// does not replace its parent.
+		b.Cause = system.CauseRestore
 		return system.Timeline{Branches: old.Branches}.Branch(b)
 	}
 	t := system.Timeline{Branches: old.Branches}.Branch(b)

@@ -83,7 +83,9 @@ func (w *Watchdog) RecordTo(f *CrashFile, lastIndex uint64) {
 func (w *Watchdog) Run(e Entry, b *entry.Batch, apply func()) {
 	if file := w.begin(e, b); file != nil {
 		file.recorder.flush()
-		defer file.recorder.flush() // or a kill right after the entry would count as another crash in it
+		// Wait until the record shows that the entry has ended. Otherwise a kill right after the entry would count as
+		// another crash in it.
+		defer file.recorder.flush()
 	}
 	returned := false
 	defer func() {
@@ -136,7 +138,7 @@ func (w *Watchdog) Close() {
 	}
 }
 
-// detach passes the crash file, or nil, to the caller.
+// detach takes the crash file away from w and returns it, or nil if there is none. The caller must close it.
 func (w *Watchdog) detach() (file *CrashFile) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -186,7 +188,7 @@ func (w *Watchdog) end() {
 	w.recordLocked(Entry{})
 }
 
-// panicked returns the crash file, if there is one.
+// panicked records that the running entry has panicked. It returns the crash file, or nil if there is none.
 func (w *Watchdog) panicked() *CrashFile {
 	w.mu.Lock()
 	defer w.mu.Unlock()

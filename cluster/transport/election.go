@@ -20,8 +20,9 @@ func (t *Transport) Mute(on bool) { t.muted.Store(on) }
 // accepts a leadership transfer.
 func (t *Transport) Abstain(on bool) { t.abstains.Store(on) }
 
-// PinTerm keeps this node from requesting votes until UnpinTerm is called as often. hashicorp/raft appends an entry in whichever
-// term it receives it. With the pin, that cannot be a term which this node wins after another leader has committed newer writes.
+// PinTerm keeps this node from requesting votes until each call is matched by UnpinTerm. hashicorp/raft appends an
+// entry in whichever term is current when it receives the entry. Without the pin, a delayed entry could be appended in
+// a term that this node wins later, after another leader has committed newer writes.
 func (t *Transport) PinTerm() { t.pins.Add(1) }
 
 // UnpinTerm undoes one call of PinTerm.

@@ -7,8 +7,9 @@ import (
 )
 
 // History decides whether two nodes may exchange Raft requests. Raft trusts any entry with a matching index and term,
-// which is wrong once data directories have been rolled back. So a summary of the sender's log precedes each request
-// for a vote, and a leader's first request of a term on each connection. The summary has no response of its own.
+// which is wrong once data directories have been rolled back. So the sender first sends a summary of its log: before
+// each vote request, and before a leader's first request of a term on each connection. The summary has no response of
+// its own.
 type History interface {
 	// Describe returns the summary to send before req.
 	Describe(req any) []byte

@@ -18,7 +18,7 @@ type outbox struct {
 	direct syscall.RawConn // nil if non-blocking writes are unavailable
 	// coalesce makes run yield before writing, so that more frames share the write.
 	coalesce bool
-	limit    int           // of buf, in bytes
+	limit    int           // maximum size of buf, in bytes
 	unsent   atomic.Int64  // bytes that put has accepted and the socket has not
 	wake     chan struct{} // capacity 1; signals the writer goroutine that buf is non-empty
 	done     chan struct{} // closed when the outbox is closed

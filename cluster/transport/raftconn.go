@@ -28,7 +28,7 @@ type raftConn struct {
 	out     raftWriter
 	renewAt time.Time // when to renew the deadline (in a pipeline, only the write deadline)
 
-	describedTerm uint64 // the term of the last summary, if this node sent that as the leader
+	describedTerm uint64 // the term of the last summary sent, if this node sent it as the leader
 }
 
 func (r *raftTransport) dial(id string) (*raftConn, error) {

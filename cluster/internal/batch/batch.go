@@ -47,7 +47,7 @@ type group struct {
 	used    int        // the group's bytes in the current entry
 	held    holdReason // why the group is being skipped, or 0
 	lease   lease.State
-	checked uint64 // value of Queue.leaseChecks for which lease is valid
+	checked uint64 // value of Queue.leaseChecks when the lease field was last set
 }
 
 // holdReason is why a group is skipped while an entry is filled.
@@ -97,9 +97,9 @@ const MaxUnchunked = 1 << 20
 // New returns an empty queue. maxItem returns the current size limit of a single proposal. If onAdd is non-nil,
 // it is called after each Add with the number of proposals added.
 //
-// maxStarted limits the total size of the proposals whose chunks are being logged, apart from the largest. The
-// others wait for their turn. It must leave space for the largest proposal in the state machine's reassembly buffer
-// (chunk.MaxSize); otherwise proposals could evict each other's chunks indefinitely.
+// maxStarted limits the total size of the proposals whose chunks are being logged, not counting the largest of them.
+// Further chunked proposals wait in the queue. maxStarted must leave space for the largest proposal in the state
+// machine's reassembly buffer (chunk.MaxSize); otherwise proposals could evict each other's chunks indefinitely.
 func New(maxStarted int, maxItem func() int, onAdd func(added int)) *Queue {
 	return &Queue{maxStarted: maxStarted, maxItem: maxItem, ready: make(chan struct{}, 1), onAdd: onAdd}
 }

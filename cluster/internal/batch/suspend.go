@@ -39,8 +39,8 @@ func (q *Queue) Resume(deadline time.Time) {
 	}
 }
 
-// suspendLapsed sets aside the groups whose leases are not valid. It skips locked groups, whose earlier proposals may still be
-// put back. q.mu must be held.
+// suspendLapsed sets aside the groups whose leases are not valid. It skips locked groups, because their earlier
+// proposals are in flight and may still return to the queue. q.mu must be held.
 func (q *Queue) suspendLapsed() {
 	stateOf := q.checkLeases()
 	q.retainIf(func(it *Item) bool {
@@ -52,8 +52,9 @@ func (q *Queue) suspendLapsed() {
 	})
 }
 
-// checkLeases returns a function that gives all proposals of a group the same state, although their lease may be renewed at
-// any time. q.mu must be held while the function is in use.
+// checkLeases returns a function that returns the lease state of an item. The function reads each group's lease only
+// once, so a concurrent renewal cannot give the proposals of one group different states. q.mu must be held while the
+// function is in use.
 func (q *Queue) checkLeases() func(*Item) lease.State {
 	q.leaseChecks++
 	now := lease.Now()

@@ -1,6 +1,7 @@
 package blocking
 
-// Contended reports whether a waiter that would consume data from the key is not in flight.
+// Contended reports whether the key has a waiter that would consume its data and is still waiting, as opposed to being
+// in flight or suspended.
 func (l *List) Contended(db int, key []byte) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -9,7 +10,8 @@ func (l *List) Contended(db int, key []byte) bool {
 		return false
 	}
 	for q := s.first; q != nil; q = q.newer {
-		for at := q.last; at != nil && !q.class.readOnly; at = at.prev { // Pick takes the oldest, so begin with the newest
+		// Search from the newest waiter, because Pick takes the oldest ones, so those are likely to be in flight.
+		for at := q.last; at != nil && !q.class.readOnly; at = at.prev {
 			if at.w.state == waiting {
 				return true
 			}

@@ -61,7 +61,8 @@ const (
 // readOnly reports whether the command consumes nothing, like XREAD.
 func (w *Waiter) readOnly() bool { return w.Commands[0].Read }
 
-// charge returns the memory that only the list accounts for. The command of a local client is among its buffers.
+// charge returns the bytes that w adds to List.bytes. It is 0 for a local client, whose command is already counted as
+// part of that client's buffers.
 func (w *Waiter) charge() int {
 	if w.Ticket.Term == 0 {
 		return 0
@@ -74,7 +75,7 @@ type dbKey struct {
 	key string
 }
 
-// New returns an empty List, in which forwarded waiters may total minBytes however little memory is free.
+// New returns an empty List. Forwarded waiters may always use minBytes in total, even if less memory is free.
 func New(minBytes int) *List {
 	return &List{minBytes: minBytes, wake: make(chan struct{}, 1), byKey: map[dbKey]*keyWaiters{}}
 }

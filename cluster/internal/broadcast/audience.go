@@ -13,8 +13,8 @@ type audience struct {
 	noFollowerListens atomic.Bool
 
 	mu sync.Mutex // guards claims
-	// claims has a channel for each recent entry that claims that there are no subscribers, or counts them.
-	// It is closed when the entry has an outcome.
+	// claims has a channel for each recent log entry that records a number of subscribers, or that there are none. The
+	// channel is closed when the entry has an outcome.
 	claims []<-chan struct{}
 }
 

@@ -55,8 +55,8 @@ type Options struct {
 	// Gap, if set, disconnects the local subscribers that have missed messages. It must not block or
 	// call the Hub.
 	Gap func(gap api.Gap)
-	// QueueLimit returns the bytes that the subscriptions of a queue share before messages are dropped. It must
-	// not block. The default is interest.MinLimit.
+	// QueueLimit returns the size of a queue in bytes, which its subscriptions share. The messages of a subscription
+	// that exceeds its share are dropped. QueueLimit must not block. The default is interest.MinLimit.
 	QueueLimit func() int
 	// Alive reports whether the node at the other end of a feed may still respond. It must not
 	// block or call the Hub.
@@ -86,8 +86,9 @@ type Hub struct {
 
 	history history // of the last term that this node has led
 	losses  losses
-	// position is how far this node has received its messages. If it is before the checkpoint of an
-	// earlier term, the node has missed messages of a leader that it can no longer ask.
+	// position is how far this node has received messages, and checkpoint is the latest checkpoint that it knows (see
+	// gap.go). If position is before the checkpoint of an earlier term, the node has missed messages of a former
+	// leader, and can no longer ask which ones.
 	position, checkpoint position
 	promised             bool // Listen has returned, so a client may expect messages
 }
@@ -178,7 +179,8 @@ func (h *Hub) Post(m api.Message) {
 	h.forwardLocked(p)
 }
 
-// expireLater drops a posted message after d, or as soon after that as it is waiting for a leader.
+// expireLater drops a posted message after d if the message is still waiting for a leader. If the message is in flight
+// to a leader by then, expireLater checks again later.
 func (h *Hub) expireLater(p *publication, d time.Duration) {
 	time.AfterFunc(d, func() {
 		if ended, _ := h.abandon(p, false); !ended {
@@ -233,8 +235,8 @@ func (h *Hub) releaseLocked() {
 	h.notifyLocked()
 }
 
-// abandon stops waiting for p and releases the caller's memory. Unless force is set, it leaves a publication
-// that is on its way to a leader, whose feed the watchdog checks. The error means that p was definitely not sent.
+// abandon stops waiting for p and releases the caller's memory. If p is in flight to a leader and force is not set,
+// abandon does nothing and returns false; the watchdog bounds that wait. An error means that p was definitely not sent.
 func (h *Hub) abandon(p *publication, force bool) (ended bool, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -254,15 +256,16 @@ func (h *Hub) abandon(p *publication, force bool) (ended bool, err error) {
 		if h.losses.release(p); p.next == 0 && p.done != nil {
 			return true, api.ErrNoLeader
 		}
-		for j := range p.ms[p.next:] { // the publisher takes them for sent
+		for j := range p.ms[p.next:] { // the publisher gets no error, so these messages count as lost
 			h.losses.add(&p.ms[p.next+j])
 		}
 	}
-	p.abandoned, p.done, p.ms = true, nil, make([]api.Message, len(p.ms)) // the leader may still echo them
+	// Keep zeroed messages in place of the caller's, because the leader may still echo them.
+	p.abandoned, p.done, p.ms = true, nil, make([]api.Message, len(p.ms))
 	return true, nil
 }
 
-// watch is Options.Watch, which may be nil.
+// watch calls Options.Watch if it is set.
 func (h *Hub) watch(w api.SubscriptionWatcher) (stop func()) {
 	if h.Watch == nil {
 		return func() {}

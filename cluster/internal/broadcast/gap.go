@@ -11,13 +11,14 @@ import (
 
 // This file finds out which subscriptions have missed messages while their node had no feed.
 //
-// The leader numbers the messages of its term, and remembers the last number of each recent channel. A follower
-// that joins says up to which number it is complete, and gets a gap for the subscriptions that match a later
-// message.
+// The leader numbers the messages of its term, and remembers the last number on each recent channel. A follower that
+// joins sends the number up to which it has received all its messages. The leader answers with a gap for each
+// subscription that matches a later message.
 //
-// A former leader cannot be asked. So whenever it leaves a node behind, it sends the others its position as a
-// checkpoint, and the next leader inherits that. A node that has not reached the checkpoint has a gap in all its
-// subscriptions. A node that followed the former leader to its end has reached it, so a failover causes no gap.
+// That fails once the leader has changed. So whenever a leader stops sending messages to some node, it sends its
+// position to the other nodes as a checkpoint, and the next leader inherits the checkpoint. A node whose position is
+// before the checkpoint has a gap in all its subscriptions. A node that followed the former leader until the end has
+// reached the checkpoint, so a failover alone causes no gap.
 
 // A position identifies a message among those of all terms.
 type position struct{ term, number uint64 }
@@ -48,7 +49,7 @@ type history struct {
 	rotated   uint64 // last message of the older generation
 	// recent and older hold the numbers of ordinary channels at index 0, and those of shard channels at index 1.
 	recent, older [2]map[string]*uint64
-	size          int  // of recent
+	size          int  // bytes used by recent
 	alone         bool // no other node is expected or has joined, so the channels are not recorded
 
 	inherited position          // the last checkpoint of earlier terms
@@ -81,7 +82,7 @@ func (hi *history) add(m *api.Message) (rotated bool) {
 	return true
 }
 
-// missed returns the subscriptions that match a message after number since, which must not be forgotten.
+// missed returns the subscriptions that match a message numbered after since. since must be at least hi.forgotten.
 func (hi *history) missed(topics *interest.Set, since uint64) (lost []topic) {
 	if since >= hi.last {
 		return nil
@@ -98,7 +99,7 @@ func (hi *history) missed(topics *interest.Set, since uint64) (lost []topic) {
 	return lost
 }
 
-// markLost marks entries as lost, and appends the topics of those that were not.
+// markLost marks entries as lost, and appends to lost the topics of the entries that were not marked before.
 func markLost(lost []topic, entries []*interest.Entry) []topic {
 	for _, e := range entries {
 		if !e.Lost {
@@ -116,7 +117,9 @@ func (h *Hub) recordLocked(m *api.Message, from Feed, waited bool) {
 	if h.lead.checkpointDue {
 		h.lead.checkpointDue = false
 		h.checkpointLocked()
-	} else if rotated { // a follower without traffic must not fall behind what the history holds
+	} else if rotated {
+		// Advance the position of idle followers. Otherwise it would become older than the history, and they would get
+		// a gap in all their subscriptions when they rejoin.
 		h.sendCheckpointLocked()
 	}
 }
@@ -137,10 +140,11 @@ func (h *Hub) sendCheckpointLocked() {
 	}
 }
 
-// missedNothing takes the place of the number in codeResume.
+// missedNothing is the message number in codeResume of a follower that needs no check for missed messages.
 const missedNothing = math.MaxUint64
 
-// resumeLocked finds out what this node has missed before the welcome of term, or asks the leader to.
+// resumeLocked handles the welcome of term's leader. It reports a gap if this node can tell by itself that it may have
+// missed messages. Otherwise it asks the leader to check, with codeResume.
 func (u *uplink) resumeLocked(term uint64, w welcome) {
 	h := u.h
 	rejoins, expected := h.position.term == term, h.promised && h.Listening()
@@ -174,7 +178,8 @@ func (h *Hub) handleResume(l *leaderState, from Feed, body []byte) error {
 		return r.Err()
 	}
 	f.resumed, f.since = true, min(f.since, since)
-	// A deposed leader that returns later knows of messages that reached no other node. They are part of the failover.
+	// Adopt the follower's checkpoint only before sequencing starts. A deposed leader that joins later may have a
+	// checkpoint for messages that reached no other node. Those were lost in the failover, and cause no gap.
 	if l.open || checkpoint.term >= l.term || !l.inherited.before(checkpoint) {
 		return nil
 	}

@@ -15,7 +15,7 @@ type leaderState struct {
 	open     bool        // sequencing has started; it is delayed so that joining followers do not miss messages
 	awaited  []string    // followers that have not joined yet
 	feeds    map[Feed]*follower
-	// inherited is the last checkpoint of earlier terms, and before is how far this node had got in them.
+	// inherited is the last checkpoint of earlier terms, and before is the position that this node had reached in them.
 	inherited, before position
 	// checkpointDue means that the next message needs a checkpoint, because some node will not get it.
 	checkpointDue bool
@@ -262,7 +262,8 @@ func (h *Hub) handlePublish(l *leaderState, from Feed, m api.Message) {
 	ended := func() bool { return h.lead != l || l.feeds[from] == nil }
 	mayProceed := func() bool { return ended() || h.hasCapacityLocked(ms, from) }
 	waited := mayProceed()
-	if !waited { // the wait is limited, because it also holds up the follower's other channels and its reports
+	// Limit the wait, because it also delays the follower's messages on other channels, and its subscription reports.
+	if !waited {
 		ctx, cancel := context.WithTimeout(context.Background(), maxGrace)
 		defer cancel()
 		waited = h.awaitLocked(ctx, mayProceed)

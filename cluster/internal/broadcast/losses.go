@@ -13,8 +13,8 @@ const (
 	maxLostBytes = 4 << 20
 )
 
-// losses tracks the messages that their publishers take for sent, but that no leader has sequenced. Those are
-// lost for the subscribers on all nodes, so the leader must hear of them. It is guarded by Hub.mu.
+// losses tracks the messages that their publishers believe were sent, but that no leader has sequenced. Subscribers on
+// all nodes miss those messages, so the leader must be notified. losses is guarded by Hub.mu.
 type losses struct {
 	posted      map[channel]int // bytes of the posted messages that are waiting
 	postedBytes int             // their sum
@@ -22,8 +22,8 @@ type losses struct {
 	lost      channelSet // not reported yet
 	lostBytes int
 
-	// doubtful holds the channels of the messages that were not echoed when the last feed broke, and echoed
-	// is the number of those that were.
+	// doubtful holds the channels of the messages that the leader had not echoed when the last feed broke. echoed is
+	// the number of messages that it had echoed on that feed.
 	doubtful []channel
 	echoed   uint64
 }
@@ -81,8 +81,9 @@ func (ls *losses) doubt(sent []*publication, echoed uint64) {
 	}
 }
 
-// resolve ends the doubt. If the same leader continues, it has said how many messages of the broken feed it
-// sequenced, and the others are lost. Otherwise they are part of the failover.
+// resolve decides which of the doubtful messages are lost. If the leader is the same, sequenced is how many messages of
+// the broken feed it has sequenced, and the rest are lost. If the leader has changed, their fate is unknown, as for any
+// message in flight during a failover, and no gap is reported.
 func (ls *losses) resolve(sameLeader bool, sequenced uint64) {
 	for i, c := range ls.doubtful {
 		if sameLeader && ls.echoed+uint64(i) >= sequenced {
@@ -167,7 +168,7 @@ func (h *Hub) loseLocked(lost channelSet) {
 // A channelSet holds the channels of lost messages. It is nil if they are unknown.
 type channelSet map[channel]bool
 
-// matches is the api.Gap of the subscriptions that match any of the channels.
+// matches implements api.Gap. It reports whether a subscription matches any channel in cs.
 func (cs channelSet) matches(k api.SubscriptionKind, name string) bool {
 	if k != api.PatternSubscription && k != api.RelayedAllSubscription {
 		return cs == nil || cs[channel{k != api.ChannelSubscription, name}]

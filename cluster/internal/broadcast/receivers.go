@@ -13,12 +13,13 @@ import (
 // maxMatchSteps limits the pattern matching for one log entry, which delays all writes. A step takes a few nanoseconds.
 const maxMatchSteps = 8 << 20
 
-// CountReceivers returns the subscriptions on all nodes that match each name as a channel, and as a shard channel. New
-// subscriptions are not confirmed until done is closed. A follower that has not yet joined a new leader is not counted,
-// because an application may wait for an answer from each receiver, and would wait forever for one that does not exist.
+// CountReceivers returns, for each name, the number of subscriptions on all nodes that match it as a channel, and as a
+// shard channel. New subscriptions are not confirmed until done is closed. The subscribers of a follower that has not
+// yet joined a new leader are not counted. Counting too few is safer, because an application may wait for an answer
+// from each receiver, and would wait forever for one that does not exist.
 //
-// Patterns are matched against the names in order, until maxMatchSteps are used up. A later name that a pattern might
-// match counts its channel's subscribers, and at least 1.
+// Patterns are matched against the names in order, until maxMatchSteps are used up. After that, if a pattern might
+// match a name, the count is the number of the channel's own subscribers, but at least 1.
 func (h *Hub) CountReceivers(names [][]byte, done <-chan struct{}) (channel, shard []int) {
 	h.audience.claim(done) // first, so that a subscription is either counted or waits
 	channel, shard = make([]int, len(names)), make([]int, len(names))
@@ -66,8 +67,10 @@ func (h *Hub) eachFollower(visit func(*interest.Set)) {
 type patternCounter struct {
 	names    []string // sorted
 	patterns []pattern
-	reach    []int // the furthest end of the ranges that start at each name; after seal, at or before it
-	steps    int   // remaining
+	// reach[i] is the largest pattern.to among the patterns whose range starts at names[i]. After seal, it also covers
+	// the ranges that start earlier.
+	reach []int
+	steps int // what is left of maxMatchSteps
 }
 
 type pattern struct {
@@ -106,7 +109,8 @@ func (c *patternCounter) seal() {
 	}
 }
 
-// count returns the subscribers of the patterns that match one of the names, or false if the steps have run out.
+// count returns the number of subscribers of the patterns that match name, which must be in c.names. ok is false if the
+// steps have run out.
 func (c *patternCounter) count(name string) (clients int, ok bool) {
 	at, _ := slices.BinarySearch(c.names, name)
 	if c.reach[at] <= at {

@@ -10,9 +10,9 @@ import (
 // maxReport is the size at which a report is cut off and continued in the next one.
 const maxReport = 256 << 10
 
-// A reporter sends a follower's subscriptions to the leader, so that the leader can count a
-// message's receivers without asking, and send only the messages that have some. One report is in flight at a time, and changes made meanwhile
-// share the next. It implements api.SubscriptionWatcher, and lives as long as its feed.
+// A reporter sends a follower's subscriptions to the leader, so that the leader can count a message's receivers without
+// asking, and can skip the messages that have no receiver on the follower. One report is in flight at a time, and
+// changes made meanwhile share the next. It implements api.SubscriptionWatcher, and lives as long as its feed.
 type reporter struct {
 	feed     Feed
 	watchdog *watchdog
@@ -49,8 +49,9 @@ func (r *reporter) Changed(s api.Subscription) {
 	}
 }
 
-// Sync implements api.SubscriptionWatcher. The uplink's watchdog limits the wait for a leader that filters. For
-// an older leader, only the counts depend on the reports.
+// Sync implements api.SubscriptionWatcher. If the leader filters messages, delivery depends on the report, so Sync
+// waits until the report is acknowledged or the uplink's watchdog aborts the feed. An older leader uses reports only to
+// count receivers, so Sync gives up after joinTimeout.
 func (r *reporter) Sync(ctx context.Context) {
 	if !r.filters {
 		var cancel context.CancelFunc

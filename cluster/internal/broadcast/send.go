@@ -12,13 +12,14 @@ import (
 )
 
 const (
-	// publishLimit is the limit that the subscriptions of a follower's queue share before their publishers wait.
+	// publishLimit is the size of a follower's queue, in bytes, for backpressure. Publishers wait while a matching
+	// subscription exceeds its share of it; see interest.Exceeds.
 	publishLimit = 16 << 20
 	// Publishers wait only for a follower that accepts minDrain bytes in each maxGrace.
 	minDrain = 2 << 20
 	// drainInterval is how often waiting publishers check the queues.
 	drainInterval = 2 * time.Millisecond
-	// maxUnechoed is the size of the messages on their way to the leader and back at which a follower's publishers wait.
+	// A follower's publishers wait while more than maxUnechoed bytes were sent to the leader and not yet echoed.
 	maxUnechoed = 8 << 20
 	// maxHeldBytes is the size of the held messages at which a leader stops reading its followers' messages.
 	maxHeldBytes = 64 << 20
@@ -36,7 +37,7 @@ type follower struct {
 	id       string
 	topics   interest.Set
 	listens  bool   // the follower wants messages
-	complete bool   // topics has been complete since some report; never set for the oldest binaries
+	complete bool   // a full report has filled topics; never set for the oldest binaries
 	resumed  bool   // the follower has sent codeResume, which older binaries do not
 	since    uint64 // the number after which it lacks messages, or missedNothing
 	filtered bool   // it gets numbered frames, and only the messages that match topics
@@ -53,8 +54,8 @@ func (f *follower) mayHaveSubscribers() bool { return !f.topics.IsEmpty() || f.l
 // wants reports whether the follower may have subscribers for m.
 func (f *follower) wants(m *api.Message) bool { return f.listens && !(m.Shard && isForeign(f.feed)) }
 
-// hasCapacityLocked reports whether a publisher may go on with ms. from is the publisher's feed, or nil. After a
-// false result, notifyLocked is called when it is worth asking again.
+// hasCapacityLocked reports whether ms can be published without waiting. from is the publisher's feed, or nil. After a
+// false result, notifyLocked is called when the caller should check again.
 func (h *Hub) hasCapacityLocked(ms []api.Message, from Feed) bool {
 	if u := h.uplink; u != nil {
 		return u.draining || u.unechoed <= maxUnechoed
@@ -183,7 +184,7 @@ func (h *Hub) appendNumbered(b []byte, m *api.Message) []byte {
 	return binary.LittleEndian.AppendUint64(appendMessage(b, m), h.history.last)
 }
 
-// countClients returns the number of the entries' subscribers on the node itself.
+// countClients returns the number of clients that subscribe to entries, not counting relayed subscriptions.
 func countClients(entries []*interest.Entry) (n int) {
 	for _, e := range entries {
 		if e.Kind <= api.ShardSubscription {
@@ -216,7 +217,7 @@ func (h *Hub) isOverrunLocked(f *follower, waited bool) bool {
 	return !f.filtered && (!waited || f.lagging) && f.feed.Queued() > h.QueueLimit()
 }
 
-// send queues a frame that ends with a number, which only a filtered follower gets.
+// send queues a frame. body ends with the message number, which send removes unless the follower is filtered.
 func (f *follower) send(code uint8, body []byte, matched []*interest.Entry) error {
 	if f.filtered {
 		code |= numbered
@@ -228,7 +229,8 @@ func (f *follower) send(code uint8, body []byte, matched []*interest.Entry) erro
 	return f.feed.Send(code, body)
 }
 
-// sendNumberedLocked sends a frame between two messages.
+// sendNumberedLocked sends a frame that is not a published message. For a filtered follower, it appends the number of
+// the last message.
 func (h *Hub) sendNumberedLocked(f *follower, code uint8, body []byte) error {
 	if f.filtered {
 		code, body = code|numbered, binary.LittleEndian.AppendUint64(body, h.history.last)

@@ -35,7 +35,8 @@ func (w *watchdog) checkLater(progress uint64, silence time.Duration) {
 	time.AfterFunc(watchdogInterval, func() {
 		switch now := w.feed.Progress(); {
 		case !w.waiting():
-			if w.running.Store(false); w.waiting() { // a call of start may have had no effect meanwhile
+			// Check again, because a concurrent call of start does nothing while running is still set.
+			if w.running.Store(false); w.waiting() {
 				w.start()
 			}
 		case now != progress:

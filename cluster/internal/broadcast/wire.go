@@ -126,8 +126,8 @@ const (
 	reportComplete
 )
 
-// maxReportedName is the length of the longest name that is reported to an older leader. It gets the hash of
-// a longer name, which matches no message.
+// maxReportedName is the length of the longest name that is reported to an older leader. A longer name is replaced by
+// its hash, which matches no message.
 const maxReportedName = 1 << 20
 
 // forOlderLeader returns the topic that an older leader gets in place of t.

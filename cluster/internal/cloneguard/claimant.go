@@ -300,10 +300,12 @@ func (c *claimant) sendClaim(ctx context.Context, id string, me claim) (v verdic
 	}
 	v, err = topicClaim.Call(ctx, rpc.ByID(c.trans), id, me)
 	if err == nil && me.History == nil && (v.Behind || v.Commit > me.Last && c.isOnlyVoter()) {
-		me.History = c.History.Summary() // the objection does not count if it comes from another history
+		// Ask again with the history, because an objection from a member with another history does not count.
+		me.History = c.History.Summary()
 		v, err = topicClaim.Call(ctx, rpc.ByID(c.trans), id, me)
 	}
-	if v.Foreign && !slices.Contains(c.voters(), id) { // an old copy of a removed voter leads a cluster of its own
+	// Ignore the commit index of an old copy of a removed voter, which may lead a cluster of its own.
+	if v.Foreign && !slices.Contains(c.voters(), id) {
 		v.LeaderCommit = 0
 	}
 	if errors.Is(err, transport.ErrUnknownKind) { // older versions do not check claims
@@ -379,8 +381,9 @@ func (c *claimant) handleVerdicts(r *raft.Raft, me Process, verdicts map[string]
 	return true
 }
 
-// isObjectionWithdrawn reports whether all other voters agree with a claim, and one of them has another history. That
-// voter may have objected before the two histories parted, and would never help to confirm a leader.
+// isObjectionWithdrawn reports whether all other voters now accept this node's claim, and one of them has another
+// history. That voter may be the one that objected earlier, before the histories diverged. It would never help to
+// confirm a leader, so this node must stop waiting to catch up with one.
 func isObjectionWithdrawn(verdicts map[string]verdict, voters []string) bool {
 	return len(agreeing(verdicts, voters)) == len(voters) && slices.ContainsFunc(voters, func(id string) bool { return verdicts[id].Foreign })
 }

@@ -26,7 +26,7 @@ func (s *shared) status() *memberStatus {
 	}
 	_, leader := r.LeaderWithID()
 	e := &memberStatus{HasLeader: leader != "", CatchingUp: s.catchUp.Load() > 0, Voters: s.voters()}
-	if s.trans.Isolated() { // it neither votes nor leads
+	if s.trans.Isolated() { // an isolated node neither votes nor leads
 		e.CatchingUp = true
 	} else {
 		e.Term, e.Last = s.Node.LastEntry()

@@ -119,9 +119,9 @@ func (b *Ballot) resumeIfDone(r *replica.RaftNode) {
 	b.Timeouts.suspend(false)
 }
 
-// pollAwaited stops waiting for the voters that do not respond, are busy applying the log, or whose disks
-// hang. A poll needs neither the voter's disk nor its Raft loop. A voter that has had time to receive the request, but
-// is not writing, is stuck somewhere else.
+// pollAwaited stops waiting for the voters that do not respond, are busy applying the log, or whose disks hang. A poll
+// needs neither the voter's disk nor its Raft loop. pollAwaited also gives up on a voter that has had time to receive
+// the vote request but is not writing to its disk: such a voter is stuck, not storing its vote.
 func (b *Ballot) pollAwaited(ctx context.Context) {
 	b.mu.Lock()
 	awaited, since := maps.Clone(b.awaited), b.since

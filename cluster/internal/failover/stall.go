@@ -24,13 +24,15 @@ func (e *Elector) ObserveAppend(req *raft.AppendEntriesRequest) {
 	if now := e.Sender.Load(); now == nil || now.Term != req.Term || now.Leader != string(req.ID) {
 		e.Sender.Store(&replica.LeaderTerm{Leader: string(req.ID), Term: req.Term})
 		if in := e.nominatedIn.Load(); in > 0 && req.Term > in && e.nominatedIn.CompareAndSwap(in, 0) {
-			e.PutOnProbation(req.Term) // otherwise each new leader would nominate this node again
+			// This node was asked to campaign, but another node won. Without probation, each new leader would nominate
+			// this node again.
+			e.PutOnProbation(req.Term)
 		}
 	}
 }
 
-// AcceptNomination reports whether to obey a TimeoutNow request. It has no term, so a late one would depose the
-// successor of its sender.
+// AcceptNomination reports whether to obey a TimeoutNow request. The request carries no term, so obeying a delayed one
+// would depose the leader that has since replaced its sender.
 func (e *Elector) AcceptNomination(sender string) bool {
 	if now, known := e.State.LeaderTerm(); known && now.Leader != sender || !known && e.Ballot.InProgress() {
 		return false

@@ -44,7 +44,8 @@ func (t *Timeouts) Current() replica.Timing {
 	return t.Base.Stretched(t.roundTrip)
 }
 
-// update follows the round trip. It ignores changes of up to a quarter, because each adjustment restarts a candidate's timer.
+// update adapts the timeouts to the current round trip. It ignores changes of up to a quarter, because each adjustment
+// restarts a candidate's timer.
 func (t *Timeouts) update() {
 	roundTrip := t.RoundTrip()
 	t.mu.Lock()

@@ -35,7 +35,7 @@ type Follower struct {
 	sentBytes    [numLanes]int        // total size of the sent groups
 	numDue       int                  // number of groups that expect a prompt outcome: all except blocking commands that are still waiting
 	leases       map[*lease.Lease]int // number of sent groups under each lease
-	granted      lease.Time           // when all deadlines that were sent on any link have passed
+	granted      lease.Time           // local time at which all lease deadlines sent on any link have passed
 	cancels      []byte               // body of the next codeCancel
 	keyAccesses  []byte               // body of the next codeUsed
 	link         *link                // nil while there is no feed to send on
@@ -75,7 +75,7 @@ type group struct {
 	since    time.Time // when the group was queued or sent
 	requeued time.Time // when the group was first requeued, or zero
 	resendAt time.Time // when a group that the leader had no capacity for may be sent again, or zero
-	resends  int       // how often that has happened
+	resends  int       // number of times the group was refused for lack of capacity
 	sent     bool
 	blocking bool // the group is a single blocking command
 	canceled bool // the blocking command was canceled after it was sent
@@ -325,10 +325,9 @@ func (f *Follower) Complete(b *entry.Batch, cut entry.Cut, writers []*resp.Write
 	failed.notify()
 }
 
-// Requeue moves all sent but unapplied proposals back to the queue. The caller must know that they
-// will never be applied, and there must be no link. A proposal that has been resent in vain for
-// OutcomeWait fails instead, because each new link may lose it again. So do the proposals that have
-// waited behind it for as long.
+// Requeue moves all sent but unapplied proposals back to the queue. The caller must know that they will never be
+// applied, and there must be no link. A proposal that has been resent in vain for OutcomeWait fails instead, because
+// each new link may lose it again. The proposals that have been queued behind it for as long fail too.
 func (f *Follower) Requeue() {
 	var failed failures
 	noLeader, gaveUp, now := f.explain(api.ErrNoLeader), false, time.Now()
@@ -395,7 +394,8 @@ func (f *Follower) Close(reason error) {
 	f.expiring.Wait()
 }
 
-// failIf fails the matching groups with err, the sent ones by giveUpLocked. It reports whether there were any.
+// failIf fails the matching groups with err, and reports whether there were any. Groups that were sent fail only once
+// their leases have expired; see giveUpLocked.
 func (f *Follower) failIf(match func(*group) bool, err error) bool {
 	var failed failures
 	f.mu.Lock()

@@ -36,7 +36,7 @@ const (
 	codeUsed                    // key accesses, each as database, length, key
 
 	// Leader to follower.
-	codeFence     // a log index; no proposal from an earlier feed is logged after it; then acceptsTags, and a stamp
+	codeFence     // a log index after which no proposal of an earlier feed is logged; acceptsTags; a clock reading
 	codeCommitted // a committed index; then, except from older leaders, how many of the feed's proposals are queued
 	codeRefused   // ticket and reason; also refuses the rest of the group
 	codeCanceled  // ticket of a blocking command canceled without effect
@@ -45,13 +45,13 @@ const (
 	// Follower to leader, after acceptsTags.
 	codeTagged // codeGroups or codeWait, the length of the tags, 8 bytes of user tag per group, then the inner body
 
-	// Follower to leader, if codeFence had a stamp. A deadline takes 8 bytes.
+	// Follower to leader, if codeFence had a clock reading. A deadline takes 8 bytes.
 	codeLeased // codeTagged or codeChunk, the deadline of lease 0, group count, each group's lease ID with its deadline unless it is 0, then the inner body
 	codeRenew  // the deadline of lease 0, then the ID and deadline of each other lease that is still in use
 
-	// Leader to follower, in response to those.
+	// Leader to follower, in response to codeLeased and codeRenew.
 	codeStamp // a reading of the leader's clock; answers codeRenew
-	codeLate  // proposals have arrived after their deadline, and wait for the renewal that is behind them
+	codeLate  // some proposals arrived after their deadline, and are suspended until a later codeRenew
 )
 
 // refusals lists the errors that codeRefused can carry, by index. On any other error the leader

@@ -51,12 +51,12 @@ type session struct {
 	term    uint64
 	partial []byte         // reassembly buffer for a large proposal
 	pending atomic.Int64   // proposals without an outcome
-	queued  atomic.Int64   // those of them that are not blocking commands
+	queued  atomic.Int64   // pending proposals that are not blocking commands
 	wg      sync.WaitGroup // counts pending proposals, plus one for Serve
 
 	// Only Serve uses these.
-	own     *lease.Lease            // of the follower's own clients
-	relayed map[uint64]*lease.Lease // by the follower's ID for them
+	own     *lease.Lease            // the lease of the follower's own clients
+	relayed map[uint64]*lease.Lease // leases of the writes that the follower relays, by its lease ID
 
 	waitersMu sync.Mutex
 	waiters   map[uint64]*waiter          // guarded by waitersMu; by ticket number

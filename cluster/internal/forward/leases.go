@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/wire"
 )
 
-// This file passes leases from a follower to the leader. The follower's own clients share the lease with ID 0. A proposal that
-// the follower holds under a lease is passed on under that lease's ID.
+// This file passes leases from a follower to the leader. The follower's own clients share the lease with ID 0. A write
+// that the follower relays for another node already has a lease, and is sent with that lease's ID.
 
 // appendLeasesLocked appends the part of codeLeased that precedes the inner message.
 func (l *link) appendLeasesLocked(b []byte, code uint8, groups []*group) []byte {
@@ -38,7 +38,7 @@ func (l *link) renewInterval() time.Duration {
 	return lease.IdleInterval
 }
 
-// renew extends the leases of all sent proposals, and asks for a stamp.
+// renew extends the leases of all sent proposals. The leader answers with a reading of its clock (codeStamp).
 func (l *link) renew() error {
 	l.mu.Lock()
 	now := lease.Now()
@@ -56,7 +56,8 @@ func (l *link) renew() error {
 	return l.feed.Send(codeRenew, l.body)
 }
 
-// countLeaseLocked counts a group that was sent (n = 1), or no longer is (n = -1).
+// countLeaseLocked updates the number of sent groups under g's lease. n is 1 when g is sent, and -1 when g is no longer
+// in flight.
 func (f *Follower) countLeaseLocked(g *group, n int) {
 	if g.lease == nil {
 		return
@@ -66,8 +67,9 @@ func (f *Follower) countLeaseLocked(g *group, n int) {
 	}
 }
 
-// giveUpLocked is called with sent proposals that the leader may still log. It closes the link, which ends the renewals, and
-// fails the proposals once their leases have expired. It returns those that the caller must fail now.
+// giveUpLocked fails sent proposals that the leader may still log. It closes the link, so that their leases are no
+// longer renewed, and fails the proposals once the leases have expired. If the leases have expired already, it returns
+// the proposals for the caller to fail.
 func (f *Follower) giveUpLocked(failed failures) failures {
 	if len(failed) == 0 {
 		return nil

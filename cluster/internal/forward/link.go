@@ -24,7 +24,7 @@ type link struct {
 	tags  bool // the leader accepts codeTagged
 
 	grantor      *lease.Grantor  // guarded by mu; nil if the leader does not accept leases
-	closed       bool            // guarded by mu; a proposal that was sent now would get no outcome
+	closed       bool            // guarded by mu; if set, nothing may be sent, because it would get no outcome
 	large        *group          // guarded by mu; the group being sent in chunks
 	splitter     *chunk.Splitter // guarded by mu; splits the large group into chunks
 	awaitingMore bool            // guarded by mu; the next chunk must wait for codeMore
@@ -218,7 +218,7 @@ func (l *link) markSentLocked(g *group, now time.Time) {
 
 // nextChunkLocked implements next for the large groups. A group stays in the queue until its last chunk is encoded.
 func (l *link) nextChunkLocked(now time.Time) (code uint8) {
-	if l.large != nil && len(l.large.ps) == 0 { // it has failed
+	if l.large != nil && len(l.large.ps) == 0 { // the group has failed between two chunks
 		l.large, l.splitter = nil, nil
 	}
 	if l.awaitingMore {
@@ -292,8 +292,8 @@ func (l *link) receive(ctx context.Context) {
 	}
 }
 
-// refused fails a proposal that the leader did not execute, along with the rest of its group. If the leader
-// only lacked capacity, they are sent again once the earlier proposals of the group have outcomes.
+// refused fails a proposal that the leader did not execute, along with the rest of its group. If the leader only lacked
+// capacity, those proposals are instead sent again, once the earlier proposals of the group have outcomes.
 func (l *link) refused(number uint64, err error) {
 	var failed failures
 	l.mu.Lock()

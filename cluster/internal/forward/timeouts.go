@@ -18,14 +18,18 @@ func (f *Follower) Sweep(now time.Time, applied uint64, applying bool) {
 	}
 	f.backlog.advance(applied)
 	linkWait := f.o.LeaderWait
-	if now.Sub(f.slowAt) <= linkWait { // a new feed's fence waits behind the slow entry, although there is a leader
+	// A new link cannot be set up until its fence is applied, and the fence waits behind the slow entry. So wait longer
+	// before concluding that there is no leader.
+	if now.Sub(f.slowAt) <= linkWait {
 		linkWait = max(linkWait, f.o.OutcomeWait)
 	}
 	unlinked, lost, uses := f.link == nil && len(f.queue)+len(f.sent) > 0, f.linkChanged, len(f.keyAccesses) > 0
-	slow := now.Sub(f.slowAt) <= f.o.OutcomeWait // the outcome is only late, as it is for the leader's own clients
+	// Behind a slow entry, outcomes are late rather than lost. The leader's own clients wait for them too.
+	slow := now.Sub(f.slowAt) <= f.o.OutcomeWait
 	stalled := !slow && f.numDue > 0 && now.Sub(f.appliedAt) > f.o.OutcomeWait
 	queued := now.Sub(f.backlog.confirmed) <= lagFactor*f.o.OutcomeWait
-	checkLag := !slow && !queued && f.numDue > 0 && now.Sub(f.lagCheckedAt) >= time.Second // it visits every proposal
+	// The lag check visits every proposal, so it runs at most once a second.
+	checkLag := !slow && !queued && f.numDue > 0 && now.Sub(f.lagCheckedAt) >= time.Second
 	if checkLag {
 		f.lagCheckedAt = now
 	}
@@ -64,12 +68,13 @@ func (f *Follower) failQueuedBehind(now time.Time) {
 // Time in the leader's queue does not count.
 const lagFactor = 3
 
-// backlog tells a long queue at the leader from a lagging follower. The leader reports committed indexes at which it
-// still holds proposals of this node. A report counts once this node has applied its index.
+// backlog distinguishes a long queue at the leader from lag on this follower. The leader reports committed indexes at
+// which proposals of this node are still in its queue. A report is confirmed once this node has applied its index,
+// which shows that this node is keeping up.
 type backlog struct {
-	confirmed time.Time // when the last report that counts arrived
-	index     uint64    // of the report that does not count yet, or 0
-	arrived   time.Time // when that report arrived
+	confirmed time.Time // arrival time of the last confirmed report
+	index     uint64    // index of the unconfirmed report, or 0
+	arrived   time.Time // arrival time of the unconfirmed report
 }
 
 func (b *backlog) report(index uint64, now time.Time) {
@@ -84,8 +89,9 @@ func (b *backlog) advance(applied uint64) {
 	}
 }
 
-// Overdue reports whether a proposal that expects a prompt outcome has been queued or sent for longer than limit.
-// Waiting for the window does not count, because the sent proposals show how fast the leader is.
+// Overdue reports whether a proposal that expects a prompt outcome has been queued or sent for longer than limit. A
+// queued proposal is ignored while its lane has sent proposals. It may just be waiting for space in the window, and the
+// sent proposals already show whether the leader is slow.
 func (f *Follower) Overdue(limit time.Duration) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

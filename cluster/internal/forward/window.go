@@ -22,8 +22,9 @@ const (
 // maxShort is the size of the largest group in shortLane.
 const maxShort = 16 << 10
 
-// windows limits the bytes of each lane that are sent and unanswered, and thereby the memory that this node takes at the
-// leader. The first two together stay below a feed's send buffer. Chunks are sent one at a time.
+// windows limits the bytes of each lane that are sent and unanswered, and thereby the leader's memory for this node's
+// proposals. The windows of shortLane and bulkLane together fit into a feed's send buffer. The chunks of chunkedLane
+// are sent one at a time.
 var windows = [blockingLane]int{shortLane: 8 << 20, bulkLane: 32 << 20, chunkedLane: 128 << 20}
 
 // A group that the leader had no capacity for is sent again with exponential backoff between these delays.
@@ -63,8 +64,8 @@ func (f *Follower) setSentLocked(g *group, sent bool) {
 	}
 }
 
-// resendLaterLocked requeues a group of which the leader has refused all remaining proposals for lack of capacity. They
-// get new tickets, because the leader refuses each of the old ones separately.
+// resendLaterLocked requeues a group after the leader has refused all its remaining proposals for lack of capacity. The
+// proposals get new tickets, because refusals of the old tickets may still arrive, one for each proposal.
 func (f *Follower) resendLaterLocked(failed failures, g *group) failures {
 	switch {
 	case g.canceled:

@@ -22,7 +22,8 @@ import (
 const (
 	// confirmInterval is the minimum time between two attempts to confirm a leader.
 	confirmInterval = 100 * time.Millisecond
-	// maxUnconfirmed is far longer than a leader without a quorum keeps sending requests.
+	// If this node cannot call a refused leader, but keeps getting its requests for maxUnconfirmed, that leader is
+	// assumed to have a quorum. A leader without a quorum steps down much sooner.
 	maxUnconfirmed = 10 * time.Second
 )
 
@@ -36,9 +37,9 @@ type Guard struct {
 
 	// Confirm asks a node for a quorum round, and returns the term in which the quorum has confirmed it as the leader.
 	Confirm func(ctx context.Context, id string) (term uint64, err error)
-	// Voters returns the voters as a member, which may be this node, knows them.
+	// Voters returns the voters in the configuration of member id, which may be this node.
 	Voters func(ctx context.Context, id string) ([]string, error)
-	// HasQuorum reports whether a quorum confirms a leader that this node follows or is, other than node id.
+	// HasQuorum reports whether this node is or follows a leader other than node id, and a quorum confirms that leader.
 	HasQuorum func(ctx context.Context, id string) bool
 	// OnFork is called when a confirmed leader's log differs from this node's, starting at index.
 	OnFork func(leader string, index uint64)
@@ -86,7 +87,7 @@ func (g *Guard) Check(from string, req any, summary []byte) error {
 	return refused
 }
 
-// admit returns the index at which a request's sender parts from this node, or 0 if Raft may handle the request.
+// admit returns the index at which the sender's log diverges from this node's, or 0 if Raft may handle the request.
 func (g *Guard) admit(theirs record, term uint64, leads bool) (index uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -95,13 +96,15 @@ func (g *Guard) admit(theirs record, term uint64, leads bool) (index uint64) {
 	switch {
 	case d.forked:
 		return d.index
-	case term < g.State.Term(): // the sender may have an uncommitted tail, and learns the term from Raft's refusal
+	case term < g.State.Term():
+		// A sender from an older term may just have an uncommitted tail. Raft rejects it, and tells it the new term.
 		return 0
 	case d.index > 0 && d.index <= g.own.committed:
 		return d.index
 	case !leads || current.last != endless:
 		return 0
-	case current.term == g.followed.term && current.id != g.followed.id: // two leaders, neither with an entry here yet
+	case current.term == g.followed.term && current.id != g.followed.id:
+		// Two leaders have used the same term number, and neither has stored an entry on this node yet.
 		return current.first
 	}
 	g.followed, g.offered = current, theirs.upTo(theirs.committed)
@@ -109,8 +112,8 @@ func (g *Guard) admit(theirs record, term uint64, leads bool) (index uint64) {
 	return 0
 }
 
-// recordOfSender returns what is known of the log of a request's sender. An older binary sends no summary, which
-// leaves the entries that the request names.
+// recordOfSender returns what is known about the log of a request's sender. An older binary sends no summary, so the
+// record then holds only the entries that the request itself names.
 func recordOfSender(req any, summary []byte) (r record, err error) {
 	if summary != nil {
 		return decode(summary)
@@ -167,7 +170,7 @@ func (t *Tracker) IsForeign(summary []byte) bool {
 func (g *Guard) Run() {
 	ctx := g.Tasks.Ctx
 	var unreachable replica.LeaderTerm // a leader that reaches this node, but that this node cannot call
-	var since, latest time.Time        // of its requests, without a long pause
+	var since, latest time.Time        // first and latest refusal of that leader, with no long pause between
 	warned := rate.Sometimes{Interval: time.Minute}
 	for g.suspected.Until(ctx, func() bool { return g.suspect.Load() != nil }) == nil {
 		r := g.suspect.Swap(nil)
@@ -193,12 +196,13 @@ func (g *Guard) Run() {
 	}
 }
 
-// needsVotersOf reports whether this node's history has no majority without the other voters of a refused leader. After
-// membership changes, both histories may have a majority, and this node must stay with its own.
+// needsVotersOf reports whether this node's configuration lacks a majority once the other voters of a refused leader
+// are left out. If so, this node's history cannot continue. After membership changes, each history may have a majority
+// of its own, and this node must then stay with its history.
 func (g *Guard) needsVotersOf(leader string, unreachable bool) bool {
 	ctx, cancel := context.WithTimeout(g.Tasks.Ctx, replica.AdminTimeout)
 	defer cancel()
-	own, _ := g.Voters(ctx, g.State.ID) // needs no call
+	own, _ := g.Voters(ctx, g.State.ID) // the local lookup cannot fail
 	if unreachable {
 		return slices.Contains(own, leader)
 	}

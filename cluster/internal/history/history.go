@@ -25,7 +25,7 @@ import (
 
 const (
 	saveInterval = 50 * time.Millisecond // minimum time between two writes of the record
-	syncInterval = 10 * time.Second      // between syncs, unless the record has gained a term
+	syncInterval = 10 * time.Second      // time between syncs; a record with a new term is synced at once
 )
 
 // Tracker keeps the record of the local log, and saves its committed part. It is safe for concurrent use.
@@ -57,7 +57,8 @@ func (t *Tracker) Open(logs raft.LogStore, snapshot logstore.EntryID) error {
 	cluster := t.State.Identity().Cluster
 	saved := t.load(cluster)
 	from := snapshot.Index
-	if len(saved.spans) == 0 { // an older release has run here, so only the log can know the snapshot's terms
+	// Nothing was saved, as after an older release. Scan the whole log to find the terms before the snapshot.
+	if len(saved.spans) == 0 {
 		from = 0
 	}
 	own, err := scan(logs, from)
@@ -66,7 +67,8 @@ func (t *Tracker) Open(logs raft.LogStore, snapshot logstore.EntryID) error {
 	}
 	own.merge(recordOfEntry(snapshot.Index, snapshot.Term))
 	own.committed = snapshot.Index
-	if compare(own, saved).index == 0 { // otherwise the stores were replaced without the file
+	// If the records differ, the log and snapshots were replaced but the history file was not. Ignore the file then.
+	if compare(own, saved).index == 0 {
 		own.merge(saved.upTo(own.tail().last))
 	}
 	t.mu.Lock()
@@ -82,7 +84,7 @@ func (t *Tracker) load(cluster string) (saved record) {
 	if t.file = file; data != nil {
 		saved, err = decode(data)
 	}
-	if err != nil { // a node must be able to start on a full disk
+	if err != nil { // only warn, because a node must be able to start on a full disk
 		t.Log.Warn("cannot open the history file used to detect rolled-back members", "error", err)
 	}
 	return saved
@@ -159,8 +161,8 @@ func (t *Tracker) replaceTail(from uint64, es []*raft.Log) {
 	}
 }
 
-// Installed must be called when a snapshot that ends with the given entry has replaced the state. The snapshot's
-// sender has supplied the terms that lead to it.
+// Installed must be called when a snapshot that ends with the given entry has replaced the state. The terms of the
+// earlier entries come from the record that the snapshot's sender has supplied (t.offered).
 func (t *Tracker) Installed(snapshot logstore.EntryID) {
 	t.mu.Lock()
 	if t.refreshLocked(); snapshot.Index > t.own.committed {
@@ -204,7 +206,8 @@ func (t *Tracker) termIDLocked(term uint64) uint64 {
 // Summary returns the encoded record.
 func (t *Tracker) Summary() []byte { return t.summary(0) }
 
-// summary returns the encoded record. If this node leads a term, the record includes all future entries of that term.
+// summary returns the encoded record. leads is the term that this node leads, or 0. The record then also covers all
+// future entries of that term.
 func (t *Tracker) summary(leads uint64) []byte {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -216,8 +219,8 @@ func (t *Tracker) summary(leads uint64) []byte {
 	return r.encode()
 }
 
-// KeepSaved saves the record after entries have been applied, until shutdown. Raft itself forgets its commit index at a
-// restart, and would then take committed entries for a tail that it may overwrite.
+// KeepSaved saves the record after entries have been applied, until shutdown. Raft forgets its commit index at a
+// restart. Without the saved record, it could overwrite committed entries as if they were an uncommitted tail.
 func (t *Tracker) KeepSaved() {
 	for ctx := t.Tasks.Ctx; ctx.Err() == nil; {
 		applied := t.State.Applied.C()

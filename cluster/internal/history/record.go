@@ -16,7 +16,7 @@ import (
 const (
 	// maxSpans is how many terms a record keeps. It drops the oldest.
 	maxSpans = 1024
-	// endless ends the span of a leader's own term.
+	// endless is the last index of the span of a leader's current term, which covers all its future entries.
 	endless = math.MaxInt64
 )
 
@@ -26,12 +26,13 @@ type span struct {
 	// id tells apart two leaders that have used the same term number. It is the batch ID of the term's first command,
 	// or 0 if that is unknown.
 	id uint64
-	// awaitsID is set while the span has the start of its term, but no command. It is not encoded.
+	// awaitsID is set while the span includes the first entry of its term, but no command to take the ID from. It is
+	// not encoded.
 	awaitsID bool
 }
 
-// A record describes one node's log, including the part that snapshots have replaced. It may have gaps, and two
-// records conflict only in what both of them state.
+// A record describes one node's log, including the part that snapshots have replaced. It may have gaps. Two records can
+// conflict only at indexes that both cover.
 type record struct {
 	spans     []span // by term, and so by index
 	committed uint64 // the entries up to this index are committed
@@ -97,7 +98,7 @@ func (r record) upTo(index uint64) record {
 	return r
 }
 
-// merge adds what other states. The two must not differ.
+// merge adds the spans of other to r. The two records must not conflict.
 func (r *record) merge(other record) {
 	for _, o := range other.spans {
 		i, found := r.find(o.term)
@@ -113,7 +114,7 @@ func (r *record) merge(other record) {
 	r.trim()
 }
 
-// A difference describes how two logs differ. It is zero if they are not known to.
+// A difference describes how two logs differ. It is zero if no difference is known.
 type difference struct {
 	index uint64 // of the first entry that differs
 	// forked is set if Raft cannot have produced both logs: each has committed its entry at index, or both have later

@@ -23,8 +23,8 @@ const (
 	maxAckDelay = 30 * time.Second
 	// A voter is reported as stuck once minSnapshotFailures transfers of a snapshot have failed.
 	minSnapshotFailures = 2
-	// maxCommitDelay is how long the commit index may stand still while entries or proposals are pending, even if
-	// the voters make progress. That time must span minDelayChecks.
+	// maxCommitDelay is how long the commit index may stall while entries or proposals are pending, even if the voters
+	// make progress. The stall must also last for more than minDelayChecks checks.
 	maxCommitDelay = 8 * time.Second
 	minDelayChecks = 8
 	// A node that gave way avoids leading for minProbation, doubling up to maxProbation.
@@ -66,8 +66,10 @@ type voterProgress struct {
 	idleChecks int       // checks since receivedAt
 	checks     int       // checks since stored changed
 
-	poll   chan *peer.Progress // receives the result of the poll in flight, or nil if it fails; nil if there is none
-	answer *peer.Progress      // the result of the latest poll
+	// poll receives the result of the poll in flight, which is nil if that poll fails. The channel itself is nil if no
+	// poll is in flight.
+	poll   chan *peer.Progress
+	answer *peer.Progress // the result of the latest poll
 }
 
 // commitProgress is the leader's record of its commit index.
@@ -77,7 +79,7 @@ type commitProgress struct {
 	checks int       // checks since then
 }
 
-// observe records the commit index and reports whether pending work has waited for it for too long.
+// observe records the commit index, and reports whether it has stalled for too long while work is pending.
 func (c *commitProgress) observe(index uint64, pending bool) (overdue bool) {
 	if index != c.index || !pending || c.since.IsZero() {
 		*c = commitProgress{index: index, since: time.Now()}

@@ -20,7 +20,7 @@ const (
 	// counts as at least minEntryCost, which bounds the number of entries read to find out.
 	maxBacklog   = 256 << 10
 	minEntryCost = 256
-	// maxBacklogRead is how long reading those entries may take.
+	// maxBacklogRead is how long Lags waits for hasBacklog, which reads the log.
 	maxBacklogRead = 50 * time.Millisecond
 	// After a failed transfer, its target is not tried for minBackoff, doubling up to maxBackoff.
 	minBackoff, maxBackoff = 2 * time.Second, time.Minute

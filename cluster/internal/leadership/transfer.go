@@ -78,7 +78,8 @@ func (t *Transferer) HandleTransfer(ctx context.Context, r TransferRequest) erro
 	if target == "" {
 		target = t.Successor(ctx)
 	}
-	rounds := 0 // after a survey, a voter's clients are waiting for this transfer
+	// If a survey chose the target, it need not show that it keeps pace: clients are already waiting for the transfer.
+	rounds := 0
 	if !r.Surveyed {
 		if err := t.checkTarget(ctx, target); err != nil {
 			return err
@@ -100,7 +101,7 @@ func (t *Transferer) HandleTransfer(ctx context.Context, r TransferRequest) erro
 var errNoSuccessor = api.Refusef("leadership not transferred: no voter that may lead answers")
 
 // checkTarget refuses a voter that would stall the cluster, or give leadership back at once. A voter that is busy or
-// has a bad link gets LeaderWait to recover, because it may have just restarted, or not yet know of a new voter.
+// has a bad link gets LeaderWait to recover, because it may have just restarted, or may not know of a new voter yet.
 func (t *Transferer) checkTarget(ctx context.Context, id string) error {
 	const pause = 100 * time.Millisecond
 	if id == "" {

@@ -56,7 +56,7 @@ var (
 	errSuperseded = errors.New("the copy is no longer needed")
 )
 
-// History keeps a copy within one history of the cluster. It is implemented by history.Tracker.
+// History prevents copying from a voter with another history of the cluster. It is implemented by history.Tracker.
 type History interface {
 	Summary() []byte
 	// CheckSource returns an error if this node must not copy from the voter with the given Summary.

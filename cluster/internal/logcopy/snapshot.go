@@ -100,10 +100,10 @@ func (c *Copier) installSnapshot(ctx context.Context, id string, part Part) (Ent
 	if err != nil {
 		return reached, err
 	}
-	taken := false // by Raft
+	taken := false // set once Raft owns the sink
 	defer func() {
 		if !taken {
-			_ = sink.Cancel() // the next start removes what is left
+			_ = sink.Cancel() // if this fails, the next start removes the files
 		}
 	}()
 	for !c.wanted() && sleep.For(ctx, replica.RetryInterval) { // a failing election must not waste the download

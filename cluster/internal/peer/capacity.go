@@ -28,7 +28,7 @@ type Capacities struct {
 	sampledIndex uint64
 }
 
-// Adopt adds the members that are not known yet.
+// Adopt records the capacities in all, except for members that are already known.
 func (cs *Capacities) Adopt(all map[string]api.MemberCapacity) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -39,8 +39,8 @@ func (cs *Capacities) Adopt(all map[string]api.MemberCapacity) {
 	}
 }
 
-// ExpectedFootprint returns the highest Used and Search of any member that is not down, including this node before its
-// restart.
+// ExpectedFootprint returns the highest Used and Search of any member that is not down. That includes the values that
+// this node stored before its restart.
 func (cs *Capacities) ExpectedFootprint() (keys, search int64) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -67,7 +67,7 @@ func (cs *Capacities) record(id string, m *api.Memory, used int64) {
 	} else {
 		c.Disk, hot = m.Tier.Disk, hot-m.Tier.Cold
 	}
-	// An older binary has already deducted the overhead of the data.
+	// An older binary reports no MaxFootprint. Its MaxData excludes the overhead of the data, so add that back.
 	c.Footprint = cmp.Or(m.MaxFootprint, int64(float64(hot)*cs.usage.ratio()))
 	c.Outgrown = cs.usage.outgrows(c)
 	cs.setLocked(id, c)
@@ -140,8 +140,8 @@ func (cs *Capacities) advance(elapsed time.Duration, isMember, isDown func(id st
 	return maps.Clone(cs.byID)
 }
 
-// countsFor returns how long a member may still be down and limit the data. Rejecting writes would not help a member
-// that already cannot load the data.
+// countsFor returns how much longer a member that is down keeps limiting the size of the data. It is 0 for a member
+// that already cannot load the data, because rejecting writes would not help that member.
 func countsFor(c api.MemberCapacity) time.Duration {
 	if c.Outgrown {
 		return 0
@@ -174,16 +174,18 @@ func (u dataUsage) on(c api.MemberCapacity) int64 {
 	return u.whole
 }
 
-// outgrows reports whether the keyspace is beyond anything that the member would have let the cluster accept.
+// outgrows reports whether the keyspace clearly exceeds the member's memory, by more than an error in the estimate.
 func (u dataUsage) outgrows(c api.MemberCapacity) bool {
 	return u.on(c) > c.Footprint+c.Footprint/8+minDifference
 }
 
-// limits returns the limits that keep the keyspace loadable on a member. They follow the overhead of the current data, which
-// the member may never have seen.
+// limits returns the limits that keep the keyspace loadable on a member. They are based on the memory overhead of the
+// current data rather than on the member's last report, because the member may never have seen this data.
 func (u dataUsage) limits(id string, c api.MemberCapacity) api.MemoryLimits {
 	const noiseDivisor, cacheMarginDivisor = 50, 25
-	cost := 1 + (u.ratio()-1)*min(float64(u.on(c))/float64(max(c.Footprint, 1)), 1) // little data says little about the data to come
+	// cost is the expected memory per byte of new data. A small keyspace is a poor sample, so its overhead is weighted
+	// by how full the member would be.
+	cost := 1 + (u.ratio()-1)*min(float64(u.on(c))/float64(max(c.Footprint, 1)), 1)
 	room := int64(float64(c.Footprint+c.Footprint/noiseDivisor-u.on(c)) / cost)
 	m := api.Memory{Room: room, MaxData: api.LowerLimit(c.MaxData, max(u.data+room, 1)), Definitions: c.Definitions}
 	m.CacheSize = api.LowerLimit(c.CacheSize, max(u.data+room-int64(float64(c.Footprint/cacheMarginDivisor)/cost), 1))

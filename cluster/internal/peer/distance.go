@@ -28,8 +28,9 @@ func (t recentTrips) fastest() time.Duration {
 	return best
 }
 
-// distance updates an estimate of the distance. It rises only if the two fastest polls agree, because a congested link
-// delays each one differently, and must not pass for a long one. The third may have waited behind another message.
+// distance returns a new estimate of the round trip without queueing delays. The estimate rises only if the two fastest
+// polls agree: congestion delays each poll differently, and must not be mistaken for distance. The slowest poll is
+// ignored, because it may have waited behind another message.
 func (t recentTrips) distance(previous time.Duration) time.Duration {
 	best := t.fastest()
 	if slices.Sort(t[:]); previous == 0 || best < previous || t[0] > 0 && t[1] <= best*11/10 {

@@ -13,8 +13,9 @@ import (
 // ReportMemory sets what this node reports about its memory.
 func (p *Monitor) ReportMemory(m api.Memory) { p.memory.Store(&m) }
 
-// MemoryLimits returns the limits that the other voters impose, and the members that are about to become voters. A
-// member that is down or behind imposes only what it could load, because the cluster must be able to work without it.
+// MemoryLimits returns the limits imposed by the other voters, and by the members that are about to become voters. For
+// a member that is down or behind, the only limit is that it must be able to load the data. Its momentary free memory
+// does not count, because the cluster must be able to work without that member.
 func (p *Monitor) MemoryLimits() api.MemoryLimits {
 	voters, data := p.State.OtherVoters(), p.Machine.Bytes()
 	limits := p.Liveness.memoryLimits(voters)
@@ -31,7 +32,8 @@ func (p *Monitor) MemoryLimits() api.MemoryLimits {
 	return limits
 }
 
-// reportsOn reports whether a member's own limits are in force, and are based on most of the data.
+// reportsOn reports whether the limits that a member reports itself can be used. The report must be recent, and the
+// member must be in service and hold at least 7/8 of data, the size of this node's keyspace.
 func (p *Monitor) reportsOn(id string, data int64) bool {
 	c, recent := p.Liveness.LastContact(id)
 	return recent && !c.progress.Diverged && !c.progress.Ending && c.progress.Data >= data-data/8

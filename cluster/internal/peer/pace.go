@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// A node is overtaken once committed entries have waited for replica.HangTimeout, and overtakeFactor times as long
-	// as another member took to apply them. So an entry that is slow on every replica overtakes no node.
+	// A node is overtaken once committed entries have waited there for replica.HangTimeout, and also overtakeFactor
+	// times as long as another member took to apply them. So an entry that is slow on every replica marks no node as
+	// overtaken.
 	overtakeFactor = 3
-	// minLongWait is the shortest wait that could change that comparison.
+	// minLongWait is the shortest wait that is recorded as Pace.LongWait. A shorter one cannot affect Overtakes.
 	minLongWait = replica.HangTimeout / (2 * overtakeFactor)
 	// waitsTTL is how long past waits count against a node. A short burst must not depose a leader that is idle by now.
 	waitsTTL = 500 * time.Millisecond
@@ -32,8 +33,9 @@ type Pace struct {
 	// LongWait is the latest wait of minLongWait or more, which ended when LongIndex was applied.
 	LongWait  time.Duration `json:",omitempty"`
 	LongIndex uint64        `json:",omitempty"`
-	// MinDelay and MaxDelay are what the node adds to each entry, by the shorter and the longer of its last two
-	// writes to the disk or of its last two waits.
+	// MinDelay and MaxDelay estimate the latency that the node adds to each entry. MinDelay is the shorter of its last
+	// two disk writes, or the shorter of its last two waits for the applier if that is more. MaxDelay is the same for
+	// the longer of each pair.
 	MinDelay, MaxDelay time.Duration `json:",omitempty"`
 }
 
@@ -59,8 +61,8 @@ type paceSamples struct {
 	longIndex uint64           // guarded by mu
 }
 
-// WatchPace samples how long committed entries wait until they are applied. It watches the two indexes from outside,
-// so it covers every place where the applier can stall, and costs the applier nothing.
+// WatchPace samples how long committed entries wait until they are applied. It only polls the commit index and the
+// applied index, so it covers every place where the applier can stall, and costs the applier nothing.
 func (p *Monitor) WatchPace() {
 	var seen uint64
 	for active := false; p.Tasks.Ctx.Err() == nil; {
@@ -89,7 +91,8 @@ func (p *Monitor) awaitApplied(index uint64) {
 		err := p.State.AwaitApplied(ctx, index)
 		if cancel(); err != nil && index != checked {
 			checked = index
-			if e := new(raft.Log); p.State.ReadLog(index, e) && e.Type == raft.LogNoop { // the applier never sees those
+			// The applier never sees no-op entries, so wait for the entry before.
+			if e := new(raft.Log); p.State.ReadLog(index, e) && e.Type == raft.LogNoop {
 				index--
 			}
 		}

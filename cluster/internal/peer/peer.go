@@ -96,7 +96,8 @@ type Progress struct {
 	Memory *api.Memory `json:",omitempty"`
 	// Data is the size of the node's keyspace and Used its footprint, if Memory is set. They are 0 from older binaries.
 	Data, Used int64 `json:",omitempty"`
-	// Down holds the capacities of the members that do not respond, for a node that has never heard from them.
+	// Down holds the capacities of the members that do not respond. A node that has never reached those members learns
+	// their capacities from this field.
 	Down map[string]api.MemberCapacity `json:",omitempty"`
 	// DeleteAllowance is the bytes of deletes that the node can still store, if DiskFull is set.
 	DeleteAllowance int64 `json:",omitempty"`
@@ -256,7 +257,7 @@ func (p *Monitor) PollVoters(ctx context.Context) map[string]Progress {
 // PollAll polls all other members concurrently and records the results. It does not wait for a member whose last poll
 // has timed out.
 func (p *Monitor) PollAll() {
-	// A distant voter needs time for a queued or lost packet, too.
+	// Allow two round trips to the farthest voter, in case a packet is queued or lost.
 	timeout := max(PollTimeout, 2*min(p.Farthest(), PollTimeout))
 	var wg sync.WaitGroup
 	for _, s := range p.State.Servers() {

@@ -2,9 +2,9 @@ package ranking
 
 import "time"
 
-// damping is how readily a node acts for one reason.
+// damping holds the delays before a node acts on verdicts with one Reason.
 type damping struct {
-	hold time.Duration // how long the verdict must stand first
+	hold time.Duration // how long the verdict must persist before the node acts
 	// After acting, the node waits minPause before it acts for the same reason again, doubling up to maxPause.
 	minPause, maxPause time.Duration
 }
@@ -19,8 +19,9 @@ var dampings = [numReasons]damping{
 	Outranked:   {4 * time.Second, 8 * time.Second, 8 * time.Minute},
 }
 
-// A Damper decides when one node acts on its verdicts. If they move leadership in a circle, some node acts repeatedly for
-// one reason, so the growing pause slows the circle down. The zero value is ready to use.
+// A Damper decides when a node acts on its verdicts. If verdicts move leadership in a circle, some node must be acting
+// repeatedly for the same reason. The Damper pauses longer after each repetition, which slows the circle down. The zero
+// value is ready to use.
 type Damper struct {
 	standing Reason    // of the latest verdict
 	since    time.Time // when it was first reached
@@ -34,8 +35,8 @@ type move struct {
 	pause    time.Duration
 }
 
-// Allow records a verdict on leader that node self has reached at the given time, and reports whether to act now.
-// A zero Verdict interrupts the standing one.
+// Allow records the verdict that node self has reached about leader at time now, and reports whether to act on it. A
+// verdict with another reason, including the zero Verdict, restarts the hold time.
 func (d *Damper) Allow(self, leader string, v Verdict, now time.Time) bool {
 	if v.Reason != d.standing {
 		d.standing, d.since = v.Reason, now
@@ -56,8 +57,9 @@ func (d *Damper) Acted(self, leader string, v Verdict, now time.Time) {
 	d.standing, d.moves[v.Reason] = None, move{leader, v.Successor, now, pause}
 }
 
-// repeats reports whether replacing leader shows that the move was in vain: the node that gave way leads again, or the
-// leader that it chose is no better. A follower may replace any other leader at once, because it did not install it.
+// repeats reports whether replacing leader would repeat m, which was then in vain. That is so if leader is the
+// successor that m chose, or if self gave up leadership in m and leads again. Any other leader may be replaced without
+// a pause, because self did not choose it.
 func (m move) repeats(self, leader string) bool {
 	return leader == m.to || leader == self && m.from == self
 }

@@ -9,7 +9,8 @@ import (
 // A Link is the quality of the connection between two voters.
 type Link int
 
-// The gap between Good and Bad keeps leadership from moving between similar voters.
+// The qualities of a link. Fair is a margin between Good and Bad, which keeps leadership from moving between similar
+// voters.
 const (
 	Fair Link = iota // neither clearly good nor bad, or unknown
 	Good
@@ -95,7 +96,7 @@ func (v View) healthy(id string) bool {
 }
 
 // inHealthyMajority returns the voters that belong to a majority of healthy voters in which all links are good. Any
-// other voter is itself the problem, and no leader is replaced for its sake.
+// other voter has a fault of its own, so a leader is not replaced for serving that voter badly.
 func (v View) inHealthyMajority() []string {
 	healthy := v.where(v.healthy)
 	return v.where(func(id string) bool {
@@ -103,7 +104,7 @@ func (v View) inHealthyMajority() []string {
 	})
 }
 
-// hasClique reports whether size of the given voters all have good links to each other.
+// hasClique reports whether ids contains size voters that all have good links to each other.
 func (v View) hasClique(ids []string, size int) bool {
 	for i := 0; size > 0 && i+size <= len(ids); i++ {
 		if v.hasClique(v.neighbors(ids[i], ids[i+1:]), size-1) {

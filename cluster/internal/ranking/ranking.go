@@ -13,7 +13,8 @@ import (
 const (
 	// SlowDelay is the time that a slow leader adds to each entry, by writing or applying it.
 	SlowDelay = 250 * time.Millisecond
-	// slowFactor is how much faster its successor must be. Large entries and a shared disk slow all voters alike.
+	// slowFactor is how many times faster than a slow leader its successor must be. The comparison is relative, because
+	// large entries or a shared disk slow all voters alike.
 	slowFactor = 8
 )
 
@@ -29,8 +30,8 @@ type Voter struct {
 	peer.Progress      // zero if Silent
 	Silent        bool // it did not respond, although other voters may reach it
 	WrongClock    bool
-	// Unsettled indicates that it may not take over promptly, or not last: it has only just started, it has a backlog,
-	// or a transfer to it has just failed.
+	// Unsettled indicates that the voter may be slow to take over, or may not stay leader: it has only just started, it
+	// has a backlog, or a transfer to it has just failed.
 	Unsettled bool
 }
 
@@ -72,19 +73,20 @@ type Verdict struct {
 type Grade struct {
 	Voter
 	ID string
-	// Halted indicates that its disk hangs, that it leads and cannot commit, or that it has long failed to apply
-	// entries that another voter has applied.
+	// Halted indicates that the voter's disk hangs, that it leads and cannot commit, or that it has long failed to
+	// apply entries that another voter has applied.
 	Halted bool
-	// Isolated indicates that it cannot connect to a majority.
+	// Isolated indicates that the voter cannot connect to a majority.
 	Isolated bool
-	// Fails lists the voters that belong to a healthy majority and have a bad link to it.
+	// Fails lists the members of a healthy majority that this voter would fail to serve, because their link to it is
+	// bad.
 	Fails []string
 
 	ready     bool          // it could take over and commit at once
-	outvoted  bool          // it must win without the leader's help, and too many logs are longer
+	outvoted  bool          // the leader cannot transfer to it, and too many longer logs deny it an election
 	doubtful  int           // like len(Fails), but counts every link that is not clearly good
-	goodLinks int           // to any voters
-	commit    time.Duration // at least the time that it would add to each entry as the leader; 0 if unknown
+	goodLinks int           // number of voters to which it has a good link
+	commit    time.Duration // lower bound of the time that it would add to each entry as leader; 0 if unknown
 }
 
 // Rank returns the voters that could succeed the leader, the best first.
@@ -123,8 +125,8 @@ func (v View) LosesVoter(id string) bool {
 	})
 }
 
-// replaces returns the first respect in which g is clearly better than the leader, unless it is worse in an earlier
-// one. So the same evidence never moves leadership back.
+// replaces returns the most important reason for which g is clearly better than the leader. It returns None if g is
+// worse for a more important reason. The same evidence therefore never moves leadership back.
 func (g Grade) replaces(leader Grade) Reason {
 	switch {
 	case g.Halted || g.Isolated:

@@ -92,8 +92,9 @@ func (r *Reader) confirmAlone() bool {
 	return ok && now == term && r.State.Applied.Index.Load() >= index
 }
 
-// isOnlyVoter reports whether this node is the only voter of the latest configuration. Reading that is slow, so the answer is
-// kept until the log grows: only a new entry changes the configuration. commit is a commit index from before the call.
+// isOnlyVoter reports whether this node is the only voter of the latest configuration. Reading the configuration is
+// slow, so a true result is cached until the log grows: only a new entry can change the configuration. commit is a
+// commit index read before the call.
 func (r *Reader) isOnlyVoter(commit uint64) bool {
 	last := r.State.Raft.Load().LastIndex()
 	if last == r.aloneAt.Load() {
@@ -102,7 +103,9 @@ func (r *Reader) isOnlyVoter(commit uint64) bool {
 	if others, isVoter := r.otherVoters(); !isVoter || len(others) > 0 {
 		return false
 	}
-	if last == commit { // hashicorp/raft adopts a configuration just after it has appended it
+	// Cache the result only if the last entry is committed. hashicorp/raft adopts a configuration just after it has
+	// appended the entry, so the configuration may not reflect an uncommitted entry yet.
+	if last == commit {
 		r.aloneAt.Store(last)
 	}
 	return true

@@ -132,7 +132,8 @@ func (r *Reader) callLeader(ctx context.Context, k transport.Kind, req []byte) (
 	for {
 		select {
 		case err := <-done:
-			if err == nil && !r.Trans.SharesHistory(leader.ID) { // it has restarted, perhaps from an older directory
+			// The leader has restarted, perhaps from an older data directory, so its answer cannot be trusted yet.
+			if err == nil && !r.Trans.SharesHistory(leader.ID) {
 				return nil, errRoundFailed
 			}
 			return answer, err

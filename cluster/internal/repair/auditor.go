@@ -211,7 +211,7 @@ func (a *Auditor) broadcastResult(ctx context.Context, r audit.Result) {
 	}
 	var wg sync.WaitGroup
 	for _, d := range r.Report.Nodes {
-		if d.Digest == "" { // it did not respond, or has forked and reports that itself
+		if d.Digest == "" { // the member did not respond, or has forked and reports the fork itself
 			continue
 		}
 		if d.Verdict == api.AuditDiffers {

@@ -42,7 +42,7 @@ type Divergence struct {
 type lostKeys struct {
 	cause error
 	bytes int64
-	// marker is the one that LoseKeys has set, or nil if the node had diverged before.
+	// marker is the marker that LoseKeys has set, or nil if the node had already diverged.
 	marker *datadir.Divergence
 }
 

@@ -30,7 +30,8 @@ func (r *Rebuilder) Download(rb *RebuildJob) (*Copy, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !r.Divergence.CanSnapshot() { // see requestCopy for a healthy node
+	// A diverged node reclaims space here. A healthy node has already done so in requestCopy.
+	if !r.Divergence.CanSnapshot() {
 		if err := r.Reclaimer.Reclaim(rb.Ctx, rb.From.Size); err != nil {
 			return nil, err
 		}

@@ -68,7 +68,8 @@ type Rebuilder struct {
 	Snapshotter Snapshotter
 	Spools      *spool.Spools
 
-	// SyncAuditLog precedes the storing of a snapshot at index, whose entries a restart does not replay.
+	// SyncAuditLog is called before a snapshot at index is stored. A restart does not replay the entries up to index,
+	// so their audit records must be on disk by then.
 	SyncAuditLog func(ctx context.Context, index uint64)
 
 	Job       atomic.Pointer[RebuildJob] // the running rebuild, or nil
@@ -186,7 +187,8 @@ func (r *Rebuilder) run(rb *RebuildJob) error {
 		r.Log.Error("rebuild failed", "error", err)
 		return r.clientError(err)
 	}
-	deleteOlderSnapshots(r.State.Raft.Load()) // the copy, which compaction may take for a small snapshot
+	// Delete the downloaded copy, which is now an older snapshot. Compaction might keep it, as it keeps small ones.
+	deleteOlderSnapshots(r.State.Raft.Load())
 	index := rb.Installed
 	if err := r.Divergence.Clear(index); err != nil {
 		return r.clientError(err)
@@ -195,8 +197,9 @@ func (r *Rebuilder) run(rb *RebuildJob) error {
 	return nil
 }
 
-// requestCopy asks the leader to copy its state, and sets rb.From. A healthy node first reclaims disk space, because
-// that takes snapshots. A diverged node gives up its cold files for space, so it waits until the copy exists.
+// requestCopy asks the leader to copy its state, and sets rb.From. A healthy node reclaims disk space first, because
+// reclaiming takes snapshots, which are not allowed after the rebuild's marker entry. A diverged node reclaims space by
+// discarding its cold files, so it does that only once the copy exists, in Download.
 func (r *Rebuilder) requestCopy(rb *RebuildJob) error {
 	if r.Divergence.CanSnapshot() {
 		if err := r.Reclaimer.Reclaim(rb.Ctx, r.Machine.Bytes()); err != nil {
@@ -310,8 +313,9 @@ func (r *Rebuilder) persist(ctx context.Context, index uint64, err error) error 
 	}
 }
 
-// ObserveMarker is called by the applier for each marker entry. A rebuild needs the entries after its own marker. Until
-// then snapshots remain possible, which a node that is behind needs in order to free space.
+// ObserveMarker is called by the applier for each marker entry. A rebuild needs the entries after its own marker, so
+// the log must not be compacted once that marker is applied. Before the marker, snapshots remain allowed, because a
+// node that is behind needs them to free space.
 func (r *Rebuilder) ObserveMarker(nonce string) {
 	if rb := r.Job.Load(); rb != nil && rb.Nonce == nonce {
 		rb.reached = true
@@ -374,7 +378,7 @@ func (r *Rebuilder) HandleSpool(ctx context.Context, req SpoolRequest) (spool.Of
 	case req.ID == r.State.ID || !r.State.InConfig(req.ID):
 		return spool.Offer{}, api.Refusef("%s leads, and %q is not another member", r.State.ID, req.ID)
 	}
-	r.Spools.DropFor(req.ID) // the copy for an interrupted rebuild
+	r.Spools.DropFor(req.ID) // an interrupted rebuild may have left a copy
 	size := r.Machine.Stats().Bytes
 	if err := r.Reclaimer.Reclaim(ctx, size); err != nil {
 		return spool.Offer{}, err

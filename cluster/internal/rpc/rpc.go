@@ -59,7 +59,7 @@ const (
 
 	KindFork transport.Kind = 120 // asks a diverged node where its log parts from its leader's
 
-	KindStamp         transport.Kind = 140 // requests a lease.Stamp
+	KindStamp         transport.Kind = 140 // requests a reading of the receiver's clock; see lease.Stamp
 	KindLeasedForward transport.Kind = 141 // a grant from lease.Call, then the request of KindForward
 )
 

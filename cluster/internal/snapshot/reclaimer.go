@@ -19,7 +19,7 @@ const (
 	// Reclaim aims for spaceFactor times the size of a copy. No cold file can be freed while the copy is written, and
 	// a compaction that falls due meanwhile may write all values again.
 	spaceFactor = 2
-	// maxRounds ends the work if writes create garbage as fast as it is removed.
+	// maxRounds caps the rounds of compaction, in case writes create garbage as fast as it is removed.
 	maxRounds = 8
 	// minProgress is what a round of compaction must free for another round to follow.
 	minProgress = 1 << 20
@@ -105,7 +105,8 @@ func (c *Reclaimer) start(r *replica.RaftNode, want int64) <-chan struct{} {
 	return c.ended
 }
 
-// run alternates between releasing files and compacting the cold files, because the snapshot keeps what a compaction frees.
+// run alternates between compacting the cold files and releasing them. Compaction alone frees no space, because the
+// newest snapshot still links to the old files until release replaces it.
 func (c *Reclaimer) run(r *replica.RaftNode, want int64) {
 	before := c.available()
 	if before >= want {
@@ -126,7 +127,8 @@ func (c *Reclaimer) run(r *replica.RaftNode, want int64) {
 // release deletes the files that the running state does not need, and returns the available space.
 func (c *Reclaimer) release(r *replica.RaftNode) int64 {
 	var err error
-	if !c.Divergence.CanSnapshot() { // the state is wrong, and the copy replaces its snapshot
+	// The state has diverged, and the leader's copy will replace its snapshot, so the snapshot's files can go.
+	if !c.Divergence.CanSnapshot() {
 		err = r.Snaps.DiscardColdFiles()
 	} else {
 		err = c.Snapshotter.shrink(r)
@@ -140,8 +142,9 @@ func (c *Reclaimer) release(r *replica.RaftNode) int64 {
 	return c.available()
 }
 
-// compact compacts the cold files until a release would free enough, or more than is left for further compaction. It
-// reports whether it stopped before the spiller ran out of work.
+// compact compacts the cold files until release should run: either release would bring the free space up to want, or it
+// would free more than the space that is left for compacting. compact reports whether it stopped before the spiller ran
+// out of work.
 func (c *Reclaimer) compact(r *replica.RaftNode, want int64) (more bool) {
 	c.compacting.Store(true)
 	defer c.compacting.Store(false)

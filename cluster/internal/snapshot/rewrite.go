@@ -8,10 +8,12 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 )
 
-// shrink replaces the log and the newest snapshot's unused cold files by a new snapshot.
+// shrink takes a new snapshot and compacts the log. That frees the old entries, and the cold files that only the
+// previous snapshot used.
 func (s *Snapshotter) shrink(r *replica.RaftNode) error {
 	s.measureColdFiles()
-	if !s.Stats.cannotRefer.Load() { // otherwise the snapshot would be yet another copy
+	// A snapshot that cannot refer to the cold files would copy their values, and use space instead of freeing it.
+	if !s.Stats.cannotRefer.Load() {
 		if err := s.tryWrite(s.Tasks.Ctx, 0); err != nil {
 			return err
 		}
@@ -23,7 +25,8 @@ func (s *Snapshotter) shrink(r *replica.RaftNode) error {
 	return s.compact(r, 0) // also if there was nothing new to write
 }
 
-// ThinIfDiverged is called at startup, before any entry is applied. A diverged node takes no snapshots later, so an
+// ThinIfDiverged rewrites a diverged node's snapshot as a thin one, which refers to the cold files instead of holding
+// their values. It is called at startup, before any entry is applied. A diverged node takes no snapshots later, so an
 // ordinary snapshot would stay on disk next to the cold files, and leave no space for the leader's state.
 func (s *Snapshotter) ThinIfDiverged(r *replica.RaftNode) {
 	if s.Divergence.CanSnapshot() || s.writeMu.Lock(s.Tasks.Ctx) != nil {
@@ -35,9 +38,9 @@ func (s *Snapshotter) ThinIfDiverged(r *replica.RaftNode) {
 	}
 }
 
-// rewrite writes the newest snapshot again, if that frees the space of cold values. It takes the place of
-// hashicorp/raft, which takes no snapshot until it has applied an entry since the start. A restarted follower that needs
-// the leader's snapshot never gets that far. The caller must hold writeMu.
+// rewrite writes the newest snapshot again, if that frees the space of cold values. It bypasses hashicorp/raft, which
+// takes no snapshot until it has applied an entry since the start. A restarted follower that needs the leader's
+// snapshot cannot apply any entry. The caller must hold writeMu.
 func (s *Snapshotter) rewrite(r *replica.RaftNode) error {
 	if s.Stats.usage().coldGarbage() == 0 || s.State.Applied.Broken.Load() || s.Divergence.LacksKeys() {
 		return raft.ErrNothingNewToSnapshot
@@ -46,7 +49,7 @@ func (s *Snapshotter) rewrite(r *replica.RaftNode) error {
 	if err != nil {
 		return err
 	}
-	if len(metas) == 0 || metas[0].Index != r.SnapshotIndex() { // the state was not loaded from it
+	if len(metas) == 0 || metas[0].Index != r.SnapshotIndex() { // the state was not loaded from the newest snapshot
 		return raft.ErrNothingNewToSnapshot
 	}
 	meta, view := metas[0], s.State.Machine.Snapshot()

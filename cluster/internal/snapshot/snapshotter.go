@@ -267,7 +267,9 @@ func (s *Snapshotter) WriteNow(ctx context.Context) error {
 		s.Disk.ClaimForSnapshot()
 	}
 	err := s.Write(ctx, 0)
-	if err == nil && !s.Divergence.CanSnapshot() { // hashicorp/raft does not ask the applier if no entry was applied since the start
+	// The applier normally refuses a snapshot of a diverged state. But if no entry was applied since the start,
+	// hashicorp/raft never calls the applier, so check here too.
+	if err == nil && !s.Divergence.CanSnapshot() {
 		if s.Divergence.LacksKeys() {
 			return errLacksKeys
 		}
@@ -325,8 +327,8 @@ func (s *Snapshotter) wrap(view *fsm.Snapshot) *FSMSnapshot {
 	return &FSMSnapshot{s: s, state: view, covers: s.Stats.Applied.load(), file: s.Stats.usage().nextFile()}
 }
 
-// dropCaptured releases a view that hashicorp/raft has not begun to persist. Raft needs its main loop for that, so the
-// view would keep the old state alive until an install has ended.
+// dropCaptured releases a captured view of the state that hashicorp/raft has not begun to persist. Raft cannot begin
+// while its main loop is installing a snapshot, so the view would keep the old state alive until the install has ended.
 func (s *Snapshotter) dropCaptured() {
 	if snapshot := s.captured.Load(); snapshot != nil && !snapshot.claimed.Swap(true) {
 		snapshot.Release()
@@ -341,7 +343,7 @@ type FSMSnapshot struct {
 	file   int64  // estimated size on disk
 	writes quietDetector
 
-	claimed  atomic.Bool // by Persist or dropCaptured, whichever is first
+	claimed  atomic.Bool // set by Persist or dropCaptured, whichever comes first
 	released sync.Once
 }
 

@@ -18,7 +18,7 @@ const intentTTL = 2 * time.Second
 // A Request asks a voter to take over from a leader.
 type Request struct {
 	From replica.LeaderTerm
-	// Linked indicates that that leader can transfer leadership to the receiver.
+	// Linked indicates that the leader in From can transfer leadership: it is not halted, and reaches the receiver.
 	Linked bool
 }
 
@@ -55,7 +55,7 @@ func (w *Watcher) HandleTakeOver(ctx context.Context, r Request) error {
 	if r.Linked {
 		transfer, cancel := context.WithTimeout(ctx, w.transferTimeout())
 		defer cancel()
-		_ = w.Transferer.Request(transfer, r.From.Leader) // allowed shows the outcome
+		_ = w.Transferer.Request(transfer, r.From.Leader) // if the transfer fails, allowed stays true
 	}
 	if allowed() && w.State.Raft.Load().State() == raft.Candidate { // it would ignore CampaignNext, and keep asking for pre-votes
 		w.Trans.Resign(ctx, r.From.Term)
@@ -82,7 +82,8 @@ func (w *Watcher) hasRival(ctx context.Context, from replica.LeaderTerm) bool {
 		rival, err := TopicIntent.Call(ctx, rpc.ByID(w.Trans), id, from)
 		return struct{}{}, err == nil && rival
 	}
-	go announce(w.Tasks.Ctx, from.Leader) // the leader is no rival, and is often unreachable
+	// Notify the leader without waiting for it. It cannot be a rival, and is often unreachable.
+	go announce(w.Tasks.Ctx, from.Leader)
 	others := slices.DeleteFunc(w.State.OtherVoters(), func(id string) bool { return id == from.Leader })
 	return len(collect(others, func(id string) (struct{}, bool) { return announce(ctx, id) })) > 0
 }

@@ -116,7 +116,7 @@ func (s *Surveyor) Poll(ctx context.Context) ranking.View {
 }
 
 func (s *Surveyor) poll(ctx context.Context, id string) (Report, bool) {
-	if s.Peers.Liveness.Status(id).Missed { // it is probably still silent
+	if s.Peers.Liveness.Status(id).Missed { // the voter is probably still silent, so wait only briefly
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, s.Timing.Stretched(s.Peers.Liveness.Distance(id)).Stagger)
 		defer cancel()
@@ -128,7 +128,7 @@ func (s *Surveyor) poll(ctx context.Context, id string) (Report, bool) {
 // Survey returns a view in which the voters have probed each other. It waits long enough to judge even the longest link.
 func (s *Surveyor) Survey(ctx context.Context) ranking.View {
 	reports, limit := s.probe(ctx, s.State.Voters(), smallProbe, s.Peers.Farthest())
-	var longest time.Duration // of the links whose probes were cut off
+	var longest time.Duration // the longest round trip among the links whose probes were cut off
 	for _, r := range reports {
 		for id, distance := range r.Distances {
 			if _, succeeded := r.Probes[id]; !succeeded && reports[id].probed {
@@ -163,7 +163,8 @@ func (s *Surveyor) probe(ctx context.Context, ids []string, probeSize int, reach
 		go func() {
 			select {
 			case <-probed:
-				if _, reached := own.Probes[id]; !reached { // a link that fails its probe will hardly carry a report
+				// The probe of this link has failed, so the voter's report is unlikely to arrive. Stop waiting for it.
+				if _, reached := own.Probes[id]; !reached {
 					cancel()
 				}
 			case <-ctx.Done():
@@ -173,7 +174,7 @@ func (s *Surveyor) probe(ctx context.Context, ids []string, probeSize int, reach
 	}), q.Budget
 }
 
-// request returns another voter's report. What an older binary does not report is polled.
+// request returns another voter's report. An older binary's report lacks Progress, so request polls for that.
 func (s *Surveyor) request(ctx context.Context, id string, q SurveyRequest) (Report, bool) {
 	r, err := TopicSurvey.Call(ctx, rpc.ByIDFresh(s.Trans), id, q)
 	if isOlder(err) {
@@ -209,7 +210,8 @@ func (s *Surveyor) view(reports map[string]Report, limit time.Duration) (ranking
 	for i, id := range voters {
 		view.Voters[id] = ranking.Voter{Silent: true}
 		if r, ok := reports[id]; ok {
-			// A voter in a later term would have deposed the leader if Raft's requests reached it.
+			// A voter in a later term would have deposed the leader if Raft's requests reached it. So they do not, and
+			// the voter counts as unsettled.
 			unsettled := !r.Settled || r.Progress.Term > leader.Term || id != s.State.ID && s.Lags(id, *r.Progress)
 			view.Voters[id] = ranking.Voter{Progress: *r.Progress, Unsettled: unsettled, WrongClock: s.WrongClock(id)}
 		}
@@ -224,14 +226,16 @@ func (s *Surveyor) view(reports map[string]Report, limit time.Duration) (ranking
 func (s *Surveyor) link(reports map[string]Report, a, b string, limit time.Duration) ranking.Link {
 	there, back := reports[a].Distances[b], reports[b].Distances[a]
 	budget, good, fair := s.budget(max(there, back)), false, false
-	// A probe that was cut off shows a bad link only if it had about enough time, by the estimate of either end.
+	// A probe that was cut off shows a bad link only if limit gave it roughly its full budget. The lower of the two
+	// ends' estimates of the round trip sets that budget.
 	decided := s.budget(min(cmp.Or(there, back), cmp.Or(back, there))) <= limit*3/2
 	for from, to := range map[string]string{a: b, b: a} {
 		r, responded := reports[from]
 		took, succeeded := r.Probes[to]
 		switch {
 		case !responded:
-			if to == s.State.ID && decided { // it was asked on a new connection, as in a probe
+			// This node asked the voter for its report on a new connection, so the silence counts as a failed probe.
+			if to == s.State.ID && decided {
 				return ranking.Bad
 			}
 		case !r.probed && r.Progress.Unreachable[to] != "", r.probed && (took > budget || !succeeded && decided):

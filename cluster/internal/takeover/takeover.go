@@ -53,10 +53,10 @@ type Watcher struct {
 	// Owned by Run.
 	damper       ranking.Damper
 	leaderAt     time.Time // when a leader was last known
-	awaited      uint64    // an index that the leader had
-	awaitedAt    time.Time // and when that was seen
+	awaited      uint64    // a log index that the leader has reported, and that this node should reach
+	awaitedAt    time.Time // when the leader reported awaited
 	rateProbedAt time.Time
-	suspect      string    // the leader that the last survey found; the next one must wait long enough for it
+	suspect      string    // the leader found by the last survey; its distance sets the next survey's timeout
 	badLinkAt    time.Time // when a probe of the leader last failed
 }
 
@@ -79,7 +79,8 @@ func (w *Watcher) Run() {
 				if w.review(symptom) {
 					pause = 0
 				}
-				next = time.Now().Add(pause + task.IdleInterval/2 + rand.N(task.IdleInterval/2)) // rivals must not retry in step
+				// Add jitter, so that rival candidates do not retry at the same time.
+				next = time.Now().Add(pause + task.IdleInterval/2 + rand.N(task.IdleInterval/2))
 				pause = min(pause+task.IdleInterval/2, maxSurveyPause)
 			}
 			due = time.After(time.Until(next))
@@ -110,7 +111,8 @@ func (w *Watcher) symptom() ranking.Reason {
 		return ranking.Stalled
 	case known && w.suffers(now.Leader):
 		return ranking.FailsVoters
-	case !known && time.Since(w.leaderAt) >= w.Timing.Heartbeat && !w.Peers.OthersLackLeader(): // Raft has already waited as long
+	case !known && time.Since(w.leaderAt) >= w.Timing.Heartbeat && !w.Peers.OthersLackLeader():
+		// Raft itself waited for a heartbeat timeout before it forgot the leader, so this is not a brief fault.
 		return ranking.FailsVoters
 	}
 	return ranking.None
@@ -134,7 +136,8 @@ func (w *Watcher) ownSymptom() ranking.Reason {
 	return ranking.None
 }
 
-// suffers reports whether this follower waits too long for the leader's polls, entries or forwarded writes.
+// suffers reports whether leader id serves this follower badly: it has missed a poll, or its entries or the outcomes of
+// forwarded writes are overdue.
 func (w *Watcher) suffers(id string) bool {
 	r, leader := w.State.Raft.Load(), w.Peers.Liveness.Status(id)
 	if r.LastIndex() >= w.awaited || leader.Heard.Index < w.awaited {
@@ -154,7 +157,8 @@ func (w *Watcher) review(symptom ranking.Reason) bool {
 		view, leader = w.examineLeader(largeProbe)
 	}
 	verdict := view.Judge()
-	// A leader without a fault of its own leaves its links to the followers, which know whether they suffer.
+	// Drop the verdict if the leader or the symptom is gone. A leader that is merely outranked also does not step down
+	// because of bad links. It leaves that to the followers, which know whether their clients are affected.
 	if view.Leader != leader.Leader || w.symptom() == ranking.None || symptom == ranking.Outranked && verdict.Reason == ranking.FailsVoters {
 		verdict = ranking.Verdict{}
 	}
@@ -165,8 +169,8 @@ func (w *Watcher) review(symptom ranking.Reason) bool {
 	return false
 }
 
-// examineSelf returns the evidence about this leader. If it still serves its clients, it takes the time to probe the
-// links before it gives way.
+// examineSelf returns the evidence about this node, which is the leader. It polls the voters first. If the poll finds a
+// reason to step down that is not urgent, it also takes the time to probe the links.
 func (w *Watcher) examineSelf(symptom ranking.Reason) ranking.View {
 	timeout := replica.RoundTimeout
 	if symptom == ranking.Stalled {
@@ -180,10 +184,10 @@ func (w *Watcher) examineSelf(symptom ranking.Reason) ranking.View {
 	return w.Survey(w.Tasks.Ctx)
 }
 
-// examineLeader returns the evidence about another leader, or an empty view unless its surveys find it halted or
-// its link to this node bad. The leader itself acts for all other reasons.
+// examineLeader returns the evidence about a leader other than this node. The view is empty unless the surveys find
+// that the leader is halted, or that its link to this node is bad. For all other reasons, the leader itself acts.
 func (w *Watcher) examineLeader(probeSize int) (view ranking.View, leader replica.LeaderTerm) {
-	if own := w.Peers.Progress(); own.Short || own.Diverged || own.Ending { // no other leader would help
+	if own := w.Peers.Progress(); own.Short || own.Diverged || own.Ending { // the fault is on this node
 		return view, leader
 	}
 	first := w.State.Voters()
@@ -192,7 +196,8 @@ func (w *Watcher) examineLeader(probeSize int) (view ranking.View, leader replic
 	}
 	reach := w.Peers.Liveness.Distance(w.suspect)
 	surveys := [][]string{first, w.State.Voters()}
-	if w.budget(reach) >= 2*w.Timing.Heartbeat { // one survey of distant voters outlasts a brief fault, as two of near ones do
+	// Two surveys normally rule out a brief fault. With a distant leader, one survey takes long enough to do that.
+	if w.budget(reach) >= 2*w.Timing.Heartbeat {
 		surveys = surveys[1:]
 	}
 	for _, ids := range surveys {
@@ -223,8 +228,8 @@ func (w *Watcher) surveyLeader(ids []string, probeSize int, reach time.Duration,
 	return view, leader
 }
 
-// starved reports whether this node gets the leader's heartbeats but none of its entries, although the link works, as
-// when the leader cannot read its log.
+// starved reports whether this node gets the leader's heartbeats but none of its entries, although the link works. That
+// happens, for example, when the leader cannot read its log.
 func (w *Watcher) starved(view ranking.View) bool {
 	own, leader := view.Voters[w.State.ID], view.Voters[view.Leader]
 	return slices.Contains(leader.Starved, w.State.ID) && time.Since(w.badLinkAt) >= linkRecovery &&
@@ -253,7 +258,9 @@ func (w *Watcher) replace(view ranking.View, leader replica.LeaderTerm, v rankin
 			return false
 		}
 		w.logMove(leader, v)
-		w.Tasks.Go(func() { w.transfer(v.Successor) }) // it may wait for a membership change; keep watching
+		// Transfer in the background, because the transfer may wait for a membership change, and Run must keep
+		// watching.
+		w.Tasks.Go(func() { w.transfer(v.Successor) })
 	default:
 		if !w.stillReaches(v.Successor, leader.Leader) || w.ask(v.Successor, Request{leader, !halted && view.Links.Between(v.Successor, leader.Leader) != ranking.Bad}) != nil {
 			return false
@@ -263,8 +270,9 @@ func (w *Watcher) replace(view ranking.View, leader replica.LeaderTerm, v rankin
 	return true
 }
 
-// stillReaches reports whether the link to the successor is still good. A survey that has waited for a much more distant
-// leader has probed that link long ago, perhaps just before this node's own fault began.
+// stillReaches reports whether the link to the successor is still good. If the leader is much farther away than the
+// successor, the survey spent most of its time waiting for the leader. Its probe of the successor is then old, and may
+// predate a fault of this node, so stillReaches probes again.
 func (w *Watcher) stillReaches(successor, leader string) bool {
 	distance := w.Peers.Liveness.Distance
 	if successor == w.State.ID || w.budget(distance(leader)) < 2*w.Timing.Heartbeat || distance(successor) > distance(leader)/4 {
@@ -291,8 +299,9 @@ func (w *Watcher) transfer(id string) {
 	}
 }
 
-// giveWay asks a voter to campaign, because a transfer would wait for this leader's entries. If no election follows,
-// it steps down, so that the others hold a regular one.
+// giveWay makes this halted leader give up leadership. It asks voter id to campaign, because a normal transfer would
+// wait for the entries that this leader is stuck on. If no election follows, this node steps down, so that the others
+// hold a regular election.
 func (w *Watcher) giveWay(id string, own replica.LeaderTerm) {
 	ctx, cancel := context.WithTimeout(w.Tasks.Ctx, 2*w.Timing.Stretched(w.Peers.ElectionRoundTrip()).Heartbeat)
 	defer cancel()

@@ -16,9 +16,9 @@ const (
 	// MaxCommand is the maximum size in bytes of a command or transaction below cluster version 4.
 	MaxCommand    = 16 << 20
 	maxEntryBytes = 1 << 20 // bytes in one entry, unless the followers are distant
-	// maxStartedBytes is the size of the proposals whose chunks are logged at one time, apart from the largest.
+	// maxStartedBytes limits the total size of the proposals whose chunks are being logged, not counting the largest.
 	maxStartedBytes = 256 << 20
-	// minWaiterBytes is what the followers' blocked commands may take however little memory is free.
+	// minWaiterBytes is the memory that blocked commands from followers may always use, even if less is free.
 	minWaiterBytes = 256 << 20
 	// MaxLarge is the maximum size in bytes of a command or transaction when chunking is available.
 	// It fits the longest string plus its key and options.

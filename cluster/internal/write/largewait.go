@@ -52,7 +52,7 @@ func (b *Blocker) awaitData(ctx context.Context, p *api.Proposal) (ready bool, e
 		if applied := b.Machine.Applied(); recheck || applied != checked {
 			checked = applied
 			b.Machine.Await(&p.Proposal, b.Clock.Now(), func(want *fsm.Wait, run bool) {
-				ready, recheck = run, want != nil && want.Claims // time alone makes entries claimable
+				ready, recheck = run, want != nil && want.Claims // with CLAIM, entries become available as time passes
 			})
 		}
 		if ready {

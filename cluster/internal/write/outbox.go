@@ -109,8 +109,8 @@ func (o *Outbox) add(f *Inflight) {
 	o.inflight = append(o.inflight, f)
 }
 
-// blockChains sets Blocked on the proposals of chains that could take data ahead of a blocked client, which happens if the
-// entry does not hold that client's command. It reports whether there were any.
+// blockChains sets Blocked on each proposal of a chain that could take data from a key ahead of a blocked client. That
+// can happen if the blocked client's command is not in this entry. blockChains reports whether it marked any proposal.
 func (o *Outbox) blockChains(ps []entry.Proposal) (blocked bool) {
 	for i := range ps {
 		if p := &ps[i]; p.Chain != 0 {
@@ -163,7 +163,9 @@ func (o *Outbox) reply(f *Inflight, cut entry.Cut) {
 	}
 	o.blockedLinger.Expect(served)
 	for _, it := range f.items {
-		if it.Unserved() { // the next entry might serve the slot or the blocked command, and the connection's order must hold
+		// Refuse the connection's later proposals too. The next entry might be able to serve them, and they would then
+		// overtake the unserved command.
+		if it.Unserved() {
 			o.Queue.RefuseLater(it, api.ErrOutdated)
 		}
 	}
@@ -242,8 +244,9 @@ func (o *Outbox) abort(f *Inflight, err error) {
 // the same slice that it proposed, so a pointer comparison usually avoids decoding; otherwise the
 // batch IDs are compared.
 //
-// A chunk other than the last is always decoded. If abandonApplying fails it, its proposal is known to have had no
-// effect, so the client may reuse the memory that f.batch refers to.
+// A chunk other than the last is always decoded, so that the batch does not refer to the client's memory. If
+// abandonApplying fails such a chunk, the proposal is known to have had no effect, and the client may reuse its memory
+// while the applier is still running.
 func (o *Outbox) Claim(l *raft.Log, dec *entry.Decoder) (b *entry.Batch, f *Inflight, err error) {
 	f = o.takeIf(func(f *Inflight) bool { return len(l.Data) > 0 && &l.Data[0] == &f.data[0] && f.partial == nil })
 	if f == nil {
@@ -298,7 +301,7 @@ func (o *Outbox) AbortInflight() {
 }
 
 // abandonApplying fails the proposals of the entry at which the applier is stuck, and lets the queued ones time out.
-// The applier may still use their commands, as it may those of any proposal with an unknown outcome.
+// The applier may still read the failed proposals' commands, which is allowed for any proposal with an unknown outcome.
 func (o *Outbox) abandonApplying() {
 	err := o.Explain(api.ErrUnknownOutcome)
 	if f := o.applying.Swap(nil); f != nil {

@@ -123,7 +123,7 @@ func (p *Proposer) launch(f *Inflight) {
 		p.commit(f, func() { close(submitted) })
 		p.finished <- f
 	}()
-	<-submitted // even if f has been abandoned, because later writes must not overtake it
+	<-submitted // wait even if f has been abandoned, because later writes must not overtake it
 }
 
 // retire frees the slot of an overlapping entry that has an outcome.

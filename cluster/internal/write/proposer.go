@@ -206,7 +206,9 @@ func (p *Proposer) pickWaiters(items []*batch.Item) (ws []*blocking.Waiter) {
 	if !p.Outbox.Waiters.Any() || p.Disk.RejectsWrites() {
 		return nil
 	}
-	if burst := p.Outbox.burst.Swap(0); burst != 0 { // let the clients accept those replies, or be disconnected
+	// An earlier entry had so many bytes of replies that it postponed some blocked clients. Pause, so that the served
+	// clients can read their replies, or be disconnected, before more are produced.
+	if burst := p.Outbox.burst.Swap(0); burst != 0 {
 		const maxPause = 100 * time.Millisecond
 		sleep.For(p.Tasks.Ctx, min(time.Duration(float64(time.Second)*float64(burst)/float64(max(p.freeMemory(), burst))), maxPause))
 	}
@@ -229,8 +231,9 @@ func (p *Proposer) send(f *Inflight) {
 // commit submits an entry to Raft, calls submitted once its position among this node's entries is
 // fixed or it is certain to get none, and waits until f.done is closed.
 //
-// This is the last check of the leases. The process may be paused right after it, but the entry still precedes all later writes:
-// those at this node wait for submitted, and the pin keeps the entry out of any term that follows another leader's.
+// commit checks the leases for the last time. The process may be paused right after that check, but the entry still
+// precedes all later writes. Later writes at this node wait for submitted. Later writes at another node need another
+// leader, and PinTerm keeps the entry out of any term that follows that leader's.
 func (p *Proposer) commit(f *Inflight, submitted func()) {
 	r := p.State.Raft.Load()
 	f.proposed = time.Now()
@@ -360,7 +363,8 @@ func (p *Proposer) writer(proto int) *resp.Writer {
 		return resp.NewWriter(proto, nil)
 	}
 	w := p.replies[last]
-	p.replies[last], p.replies = nil, p.replies[:last] // the array must not keep a buffer that becomes large
+	// Clear the slot, or the backing array would keep the buffer alive even after it has grown large.
+	p.replies[last], p.replies = nil, p.replies[:last]
 	w.Reset(proto)
 	return w
 }

@@ -38,7 +38,7 @@ const (
 	statusExpired        // only for a request with a Grant
 )
 
-// topicStamp requests a lease.Stamp. The messenger answers it itself.
+// topicStamp requests a reading of the receiver's clock; see lease.Stamp. The messenger answers it without a handler.
 const topicStamp = "stamp"
 
 // audience selects the callers of a topic: only the groups in the directory, or any group.
