@@ -32,7 +32,9 @@ func openStoppedNode(cfg *config.Backup, keys *keyring.Keyring, env environment)
 	}
 	source := backup.NewSource(m, nil)
 	logins, err := users.Read(filepath.Join(cfg.DataDir, usersFile), keys)
-	source.LocalLogin.Store(logins.OwnDefault || err != nil) // in doubt, a restore asks about weaker access
+	// If the users file cannot be read, assume that it restricts the default user, so that a restore asks before it
+	// weakens access.
+	source.LocalLogin.Store(logins.OwnDefault || err != nil)
 	return func(ctx context.Context, to backupSink) (backup.Summary, int64, error) {
 		defer release()
 		return copyStopped(ctx, source, cfg, to)

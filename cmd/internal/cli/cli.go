@@ -103,7 +103,8 @@ type subcommand struct {
 
 // start runs the subcommand within the memory that is free.
 func (s subcommand) start(args []string, env environment) error {
-	if s.name != "run-local" { // its nodes would exit with it
+	// run-local is exempt, because its nodes would stop too if it exited for lack of memory.
+	if s.name != "run-local" {
 		var stop func()
 		env.memory, stop = limitToolMemory(env.stderr)
 		defer stop()

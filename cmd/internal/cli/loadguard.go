@@ -14,7 +14,8 @@ type loadGuard struct {
 	p *process
 }
 
-// guardLoading makes the node exit before data that is too large gets it killed. It must precede the node's start.
+// guardLoading makes the node exit with an explanation if the data does not fit into memory, before the kernel kills
+// it. It must be called before the node starts.
 func (p *process) guardLoading() {
 	if p.limiter.Enforced().Total == 0 {
 		return
@@ -30,7 +31,8 @@ func (p *process) guardLoading() {
 			return stats.Bytes, stats.Size
 		},
 		Transient: func(n int64) bool {
-			savingGraphs := p.node.Loading() && len(p.machine.Catalog().List()) > 0 // of the state that is being replaced
+			// During a load, the node may still be saving the search graphs of the state that is being replaced.
+			savingGraphs := p.node.Loading() && len(p.machine.Catalog().List()) > 0
 			return savingGraphs || p.snapshotting() || p.server.ClientMemory() >= n
 		},
 	}})
@@ -55,7 +57,8 @@ func (g *loadGuard) Exit(n, footprint int64) {
 	g.p.fatal("exiting", g.explain(used+int64(float64(missing)*hotShare)))
 }
 
-// explain returns the error for a node that would have the given bytes in use before it has built its search indexes.
+// explain returns the error that tells the operator how much memory the node needs. used is the estimated memory in use
+// after loading, without the search indexes.
 func (g *loadGuard) explain(used int64) error {
 	advice := "raise the limit, because keys and values that cannot go cold stay in memory, and check that the disk has space"
 	size, search := g.p.node.ExpectedFootprint()
@@ -63,7 +66,8 @@ func (g *loadGuard) explain(used int64) error {
 		used, advice = max(used, size+size/8), "raise the limit, or start the node with --data-tiering yes"
 	}
 	filled, backlog := g.Backlog()
-	used += min(max(backlog-filled, 0), used/3) // the rest of the log fills it, up to a quarter of the memory
+	// Replaying the rest of the log fills the replication backlog, which takes at most a quarter of the memory.
+	used += min(max(backlog-filled, 0), used/3)
 	limit, _ := g.Limit()
 	return fmt.Errorf("%w: it needs about %d MiB, and the limit is %d MiB; %s", fsm.ErrNoMemory, gctune.CgroupFor(memory.UsableFor(used+search))>>20, limit>>20, advice)
 }

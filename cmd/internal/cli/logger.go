@@ -18,8 +18,8 @@ import (
 
 var descLogDropped = metrics.NewCounter("log_dropped_lines_total", "Log lines dropped because the log's output was blocked, too slow or failing.")
 
-// openLog returns the process's logger, and the queue that keeps out from blocking it. The logger also becomes the
-// default of the packages log and log/slog, which libraries use.
+// openLog returns the process's logger, and the queue through which it writes to out, so that logging never blocks. The
+// logger also becomes the default of the packages log and log/slog, which libraries use.
 func openLog(cfg *config.Config, level slog.Leveler, out io.Writer) (*slog.Logger, *service.LogQueue) {
 	out, muteStderr := service.GuardStderr(out)
 	queue := &service.LogQueue{Output: uring.IsolatedWriter{Writer: out}, OnStall: muteStderr}
@@ -36,7 +36,8 @@ func (p *process) fatal(msg string, err error) {
 	os.Exit(exitError)
 }
 
-// A nodeError has ended a node. Unlike a tool, a node does not wait for the reader of its standard error.
+// A nodeError is an error that has made a node exit. It is printed through a LogQueue, so that a blocked standard error
+// cannot keep the process alive. A tool's error is printed directly.
 type nodeError struct{ error }
 
 func (e nodeError) Unwrap() error { return e.error }

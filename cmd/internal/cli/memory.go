@@ -118,8 +118,8 @@ func (p *process) limitWorkingMemory(limiter *gctune.SoftLimiter) {
 	}
 }
 
-// shedClients frees what the node holds for clients. The backlog goes only if the process is about to be killed, because
-// a consumer that resumes must then start over.
+// shedClients frees the memory that the node holds for clients. It drops the replication backlog only if the process is
+// about to be killed, because a consumer can then no longer resume, and must start over.
 func (p *process) shedClients(keep int64) {
 	p.server.ShedClients(keep)
 	if p.heap.Overloaded() {

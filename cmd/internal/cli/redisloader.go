@@ -59,14 +59,15 @@ func (l *redisLoader) run(ctx context.Context) error {
 	data, token := l.files.Data(), l.files.Token()
 	isNew, alone := id.NodeID == "" || id.State == datadir.Uninitialized, len(l.cfg.Join) == 0 && l.cfg.Group == ""
 	if !isNew {
-		if err := l.finishReplace(); err != nil { // after a crash
+		if err := l.finishReplace(); err != nil { // complete a replacement that a crash has interrupted
 			return err
 		}
 	}
 	switch {
 	case isNew && alone && data.Path == "":
 		return nil
-	case isNew && alone && id.NodeID != "" && len(l.files.Changed()) == 0 && isBlank(data, l.keys): // saved before the first write
+	case isNew && alone && id.NodeID != "" && len(l.files.Changed()) == 0 && isBlank(data, l.keys):
+		// This node saved the file before its first write, so there is nothing to load.
 		return nil
 	case isNew && alone && data.Stale && l.cfg.KeepData != "redis:"+token:
 		return fmt.Errorf("%s may lack the latest writes, because the node that wrote it did not stop cleanly or had peers, and %s holds no data: "+
@@ -122,7 +123,8 @@ func (l *redisLoader) load(ctx context.Context, data redisfiles.Data) error {
 	if l.files.AppendOnly && l.files.AOF() == "" {
 		l.log.Warn("appendonly is yes, but there is no append-only file: loading the RDB file, which Redis would ignore")
 	}
-	for _, d := range settings.InScope(settings.Inert) { // before the load, which may run out of memory
+	// Warn before the load, because the load may run out of memory.
+	for _, d := range settings.InScope(settings.Inert) {
 		if warning := d.MemoryWarning(l.cfg.Ignored[d.Name]); warning != "" {
 			l.log.Warn(warning)
 		}
@@ -155,7 +157,8 @@ func (l *redisLoader) restore(ctx context.Context, data redisfiles.Data) (keys i
 	m.SetScratch(l.newScratch(l.cfg.DataDir))
 	r.load.ScratchDir = l.cfg.DataDir
 	if former := l.replacedDir(); former != "" {
-		if err := datadir.CheckKeys(former, l.keys); err != nil { // readFormer would take it for damage
+		// Check the keys first, because readFormer would mistake a wrong encryption key for damage.
+		if err := datadir.CheckKeys(former, l.keys); err != nil {
 			return 0, err
 		}
 		l.former = l.readFormer(former)
@@ -196,7 +199,8 @@ func (l *redisLoader) read(ctx context.Context, r *restorer, m *fsm.Machine, dat
 	r.extras.Settings = slices.DeleteFunc(slices.Clone(trial.InitialSettings()), func(v system.Value) bool { _, ok := l.formerSetting(v.Name); return ok })
 	// Redis's commands may mix slots.
 	r.extras.Settings = slices.DeleteFunc(append(r.extras.Settings, l.former.Settings...), func(v system.Value) bool { return v.Name == system.CrossSlot })
-	if l.cfg.DataTiering == "yes" { // without the setting, a transaction loads a whole stream
+	// Turn on cold-values for the load. Without it, a transaction would load a whole stream into memory.
+	if l.cfg.DataTiering == "yes" {
 		r.extras.Settings = slices.DeleteFunc(r.extras.Settings, func(v system.Value) bool { return v.Name == system.ColdValues })
 		r.extras.Settings = append(r.extras.Settings, system.Value{Name: system.ColdValues, N: 1})
 	}

@@ -43,7 +43,7 @@ type restorer struct {
 	oldUsers    bool            // see pitr.State
 	branches    []system.Branch // see pitr.State
 	trial       bool            // a dry run for a new cluster that has no directory
-	scratch     *fsm.Tiering    // for the states that it builds
+	scratch     *fsm.Tiering    // holds the restored values that do not fit into memory
 
 	mu     sync.Mutex
 	origin backup.Origin  // guarded by mu

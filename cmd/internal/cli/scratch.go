@@ -34,7 +34,7 @@ func newScratch(dataDir string, env environment) *fsm.Tiering {
 
 var _ fsm.LoadGuard = (*toolMemory)(nil) // see fsm.Machine.SetScratch
 
-// newScratch is the same for loading Redis's files or for a promotion. dataDir must exist.
+// newScratch is like the function newScratch, for a node that loads Redis's files or is promoted. dataDir must exist.
 func (p *process) newScratch(dataDir string) *fsm.Tiering {
 	return scratch.New(scratch.Config{
 		Dir: tempfile.Dir(dataDir), Memory: p.limiter.Limit().Usable,

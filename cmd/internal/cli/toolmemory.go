@@ -20,23 +20,26 @@ const (
 	// minToolMemory is what a tool may always use, so that status and backup work beside a full node. A node leaves that much
 	// of its cgroup in reserve.
 	minToolMemory = 18 << 20
-	// A tool exits when less than exitMargin bytes are free, and its reservations fail at reserveMargin.
+	// A tool exits when less than exitMargin bytes are free. Reserve fails if it would leave less than reserveMargin.
 	exitMargin, reserveMargin = 6 << 20, 10 << 20
-	// Below lastMargin, an overloaded node has used its reserve, and even a tool within minToolMemory exits.
+	// If less than lastMargin bytes are free, an overloaded node has used up its reserve. Then even a tool within
+	// minToolMemory exits.
 	lastMargin = 5 << 20
 	// A tool waits up to yieldTimeout for a node to free its garbage. With ampleMemory, it starts at once.
 	yieldTimeout, yieldPoll = 4 * time.Second, 100 * time.Millisecond
 	ampleMemory             = 64 << 20
-	// The memory is measured again before an allocation rate of maxGrowthRate bytes per millisecond could exhaust it.
+	// The interval between measurements is short enough that a tool cannot exhaust the free memory in between, if it
+	// allocates at most maxGrowthRate bytes per millisecond.
 	maxGrowthRate                      = 4 << 20
 	minShareInterval, maxShareInterval = 5 * time.Millisecond, time.Second
 )
 
-// toolMemory keeps a subcommand within the memory that other processes leave free, because a node may share its cgroup and
-// gives up only its garbage. Go's soft limit follows that memory, and the tools size their buffers by the soft limit. A tool that
-// outgrows it exits before the kernel kills either process. toolMemory is safe for concurrent use.
+// toolMemory keeps a subcommand within the memory that other processes leave free. The tool may share its cgroup with a
+// node, and that node frees only its garbage for the tool. toolMemory sets Go's soft limit from the free memory, and
+// the tools size their buffers by the soft limit. A tool that outgrows the free memory exits before the kernel kills
+// either process. toolMemory is safe for concurrent use.
 type toolMemory struct {
-	limit            gctune.Limit // of a process that has the cgroup to itself
+	limit            gctune.Limit // the limit if no other process shared the cgroup
 	stderr           io.Writer
 	share            atomic.Pointer[gctune.Share]
 	settled, exiting sync.Once
@@ -95,7 +98,8 @@ func (m *toolMemory) Reserve(n int64) bool {
 	return true
 }
 
-// Shortage implements fsm.LoadGuard. It exits, because a tool would take an error for damage, and try an older snapshot.
+// Shortage implements fsm.LoadGuard. It exits instead of returning an error, because a tool would mistake the error for
+// a damaged snapshot, and try an older one.
 func (m *toolMemory) Shortage(n int64, fraction float64, remaining int64) error {
 	used := gctune.Resident() + n
 	m.exit("about", min(int64(float64(used)/fraction), used+2*remaining))
@@ -145,7 +149,8 @@ func (m *toolMemory) watch(ctx context.Context, shares *gctune.ShareReader) {
 		if free < 1<<30 {
 			volunteer()
 		}
-		if m.Spare() < 0 && !releasing.Swap(true) { // the runtime collects only when the tool allocates
+		// Force a collection, because the runtime starts one only when the tool allocates.
+		if m.Spare() < 0 && !releasing.Swap(true) {
 			go func() {
 				defer releasing.Store(false)
 				gctune.Release()

@@ -226,7 +226,8 @@ func normalizeTunable(d redisconf.Directive) redisconf.Directive {
 	return d
 }
 
-// loadUsers collects the users of the directives and of the ACL file. skipDir is as redisconf.Reader.SkipDirs.
+// loadUsers collects the users of the directives and of the ACL file. If skipDir is set, a directory in place of the
+// ACL file counts as an empty file; see redisconf.Reader.SkipDirs.
 func (c *Config) loadUsers(users []redisconf.Directive, skipDir bool) error {
 	if c.ACLFile != "" {
 		more, err := redisconf.ReadUsers(c.ACLFile)

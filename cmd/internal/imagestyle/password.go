@@ -21,8 +21,9 @@ var flagsVariables = []string{"REDIS_ARGS", "REDIS_EXTRA_FLAGS"}
 
 const requirepass = "requirepass"
 
-// settlePassword accounts for the password variables that the plan does not use. It enforces the first for which any
-// evidence points to an image that enforces it. Otherwise it names them all in d.Ignored. why is the reason for the style.
+// settlePassword handles the password variables that the plan does not use. It enforces the first variable for which
+// there is evidence that the replaced image enforced it. If there is no such variable, it names them all in d.Ignored.
+// why is the reason for which the style was chosen.
 //
 // Bitnami's and sameersbn's images enforce REDIS_PASSWORD, and the others ignore it. Many services have the variable only
 // because they share an env file with an application. Enforcing it always would lock out their clients, and ignoring it

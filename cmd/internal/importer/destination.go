@@ -81,8 +81,8 @@ func (c *Cluster) support(ctx context.Context) (support, error) {
 	return support{databases, c.version, c.tiering.Load(), usage}, err
 }
 
-// learnVersion lowers s.version to that of the groups in which f has opened an import. A user who may not run RAFT.STATUS
-// has no other way to learn it.
+// learnVersion lowers s.version to the lowest cluster version of the groups in which f has opened an import. A user who
+// may not run RAFT.STATUS has no other way to learn the version.
 func (s *support) learnVersion(f *fanout) {
 	for _, g := range f.routes {
 		if _, running := g.to.(*Cluster); running && (s.version == 0 || g.version < s.version) {

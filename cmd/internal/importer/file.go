@@ -102,7 +102,8 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 			return fmt.Errorf("%s: %w; nothing was changed", name, err)
 		}
 		defer done()
-		in, l.conv.sharded = rewound, l.conv.sharded || l.targets.sharded() // a dry run's fanout leads elsewhere
+		// Ask the real targets whether they are sharded, because in a dry run the fanout does not lead to the cluster.
+		in, l.conv.sharded = rewound, l.conv.sharded || l.targets.sharded()
 	}
 	buffered := bufio.NewReaderSize(in, fileBuffer)
 	if l.Flush && l.targets.sharded() && holdsOneGroup(buffered) {

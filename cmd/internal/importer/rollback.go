@@ -39,8 +39,8 @@ func RollBack(ctx context.Context, a client.Address, out io.Writer) error {
 	return err
 }
 
-// removeFence restores one server's settings. It saves those of a master even if they were restored already, because the
-// file may still have the fence.
+// removeFence restores one server's settings. On a master, it saves them to the configuration file even if they were
+// restored already, because the file may still have the fence.
 func removeFence(ctx context.Context, a client.Address, isMaster bool, report *reporter) error {
 	c, err := client.Dial(ctx, a)
 	if err != nil {

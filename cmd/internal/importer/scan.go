@@ -53,8 +53,9 @@ func (l *Live) scan(ctx context.Context, s *source) error {
 	return nil
 }
 
-// cutOver runs a final pass while the source receives no writes. If the source cannot be fenced, the user must
-// state that its writers are stopped. Its change counter can only refute that, because a slow writer may skip a pass.
+// cutOver runs a final pass while the source receives no writes. If the source cannot be fenced, the user must state
+// that its writers are stopped. The source's change counter can disprove that statement but cannot prove it, because a
+// slow writer may write nothing during a whole pass.
 func (p *scanPass) cutOver(ctx context.Context) (err error) {
 	var fences []*fence
 	unfenced, start := error(nil), time.Now()

@@ -23,7 +23,8 @@ type LogQueue struct {
 	Output io.Writer
 	// OnDropped, if set, receives the number of lines dropped since its last call, once Output works again. It may Write.
 	OnDropped func(lines int64)
-	// OnStall, if set, is called when a write has blocked for a second. Its result is called when that write returns.
+	// OnStall, if set, is called when a write has blocked for a second. The function that it returns is called when
+	// that write returns.
 	OnStall func() (resumed func())
 
 	mu         sync.Mutex

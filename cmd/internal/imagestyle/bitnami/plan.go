@@ -62,7 +62,7 @@ func Plan(c *container.Container) (*container.Plan, error) {
 	}
 	p.setDir()
 	p.Set(source, "protected-mode", "yes")
-	if c.HasFile(p.mountedConf()) { // it replaces the variables
+	if c.HasFile(p.mountedConf()) { // a mounted configuration file replaces the variables
 		p.Set(source, "include", p.mountedConf())
 	} else if err := p.setVariables(); err != nil {
 		return nil, err

@@ -49,8 +49,9 @@ func Recognize(c *container.Container) container.Evidence {
 	return p.weighVariables(c)
 }
 
-// WouldEnforce returns evidence that the image that reads a password variable ran in c and enforced it, or "". The
-// variable itself is no evidence, because env files are shared.
+// WouldEnforce returns evidence that c used to run the Bitnami image that reads the given password variable, and that
+// the image enforced the password. It returns "" if there is none. The variable itself is no evidence, because services
+// often share an env file.
 func WouldEnforce(c *container.Container, variable string) string {
 	p := redis
 	if strings.HasPrefix(variable, valkey.variable("")) {

@@ -1,5 +1,5 @@
-// Package harbor recognizes and follows Harbor's Redis and Valkey images. They read no variables, and
-// keep their data in /var/lib/redis. So does sameersbn's image, which enforces REDIS_PASSWORD.
+// Package harbor recognizes and follows Harbor's Redis and Valkey images. They read no variables, and keep their data
+// in /var/lib/redis. sameersbn's image uses the same directory, but enforces REDIS_PASSWORD.
 package harbor
 
 import (
