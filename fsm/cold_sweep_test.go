@@ -39,7 +39,8 @@ const maxInApply = 3 * 8 << 10
 
 // visitsAll lists the commands that may need more, because they return, sort or aggregate all that they read. "What
 // remains in Apply" in keyspace/DESIGN.md has their bounds.
-var visitsAll = strings.Fields("LRANGE LPOP LMPOP BLMPOP SORT DUMP XRANGE XINFO TS.RANGE TS.REVRANGE TS.INFO TS.ADD")
+var visitsAll = strings.Fields(`LRANGE LPOP LMPOP BLMPOP LMOVEM SORT DUMP XRANGE XREAD XINFO
+	TS.RANGE TS.REVRANGE TS.NRANGE TS.NREVRANGE TS.READ TS.INFO TS.ADD`)
 
 func newColdSweep(t *testing.T) *coldSweep {
 	s := &coldSweep{priceRig: newPriceRig(t, priceData{members: 1500, width: 200, cold: true}, feature.Newest)}
