@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -117,26 +116,6 @@ func TestAsyncWritesStayInOrder(t *testing.T) {
 		check(t, end())
 		if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, []byte{byte(100*i + 99)}) {
 			t.Errorf("the file has %v, %v", got, err)
-		}
-	}
-}
-
-// The last of a burst of asynchronous writes arrives without a Sync.
-func TestDeferredWriteArrives(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "f")
-	f, err := osFS{}.create(path)
-	check(t, err)
-	defer f.Close()
-	for n := range byte(100) {
-		check(t, f.writeAsync([]byte{n}))
-	}
-	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		got, err := os.ReadFile(path)
-		if bytes.Equal(got, []byte{99}) {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("the file has %v, %v", got, err)
 		}
 	}
 }

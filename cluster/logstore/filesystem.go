@@ -43,8 +43,8 @@ type file interface {
 	buffer(at int64, size int) []byte
 	// append durably writes b at the given offset. The rest of the file must be zeros.
 	append(b []byte, at int64) error
-	// writeAsync writes b at offset 0 within asyncInterval, unless another call replaces it first. Sync
-	// and Close wait for the write. They and later calls of writeAsync return its error.
+	// writeAsync starts writing b at offset 0. The next writeAsync, Sync or Close waits for the
+	// write and returns its error.
 	writeAsync(b []byte) error
 	// finishAppends releases the resources that only append needs.
 	finishAppends()

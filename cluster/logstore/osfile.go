@@ -1,11 +1,9 @@
 package logstore
 
 import (
-	"cmp"
 	"errors"
 	"os"
 	"sync"
-	"time"
 
 	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 	"github.com/raftkv/raftkv/cluster/sys/uring"
@@ -21,17 +19,8 @@ type osFile struct {
 	mu         sync.Mutex
 	queue      uring.Queue // nil if unavailable; guarded by mu
 	queueTried bool        // uring.OpenQueue has been attempted; guarded by mu
-
-	// The state of writeAsync, guarded by mu.
-	pending   []byte    // data of the write in flight
-	startedAt time.Time // when that write was started
-	deferred  []byte    // newer data, for which a timer is running
-	asyncErr  error     // the first failure
+	pending    []byte      // data of the writeAsync in flight; guarded by mu
 }
-
-// asyncInterval is the least time between two asynchronous writes. Each wakes a kernel thread, which would otherwise cost
-// a lone SET a sixth of its CPU time.
-const asyncInterval = 10 * time.Millisecond
 
 // hasQueueLocked reports whether a queue is available, opening it on first use.
 func (f *osFile) hasQueueLocked() bool {
@@ -105,53 +94,28 @@ func (f *osFile) append(b []byte, at int64) error {
 func (f *osFile) writeAsync(b []byte) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if err := f.waitAsyncLocked(); err != nil {
+		return err
+	}
 	if !f.hasQueueLocked() {
 		_, err := f.WriteAt(b, 0)
 		return err
 	}
-	hasTimer := len(f.deferred) > 0
-	f.deferred = append(f.deferred[:0], b...)
-	switch early := asyncInterval - time.Since(f.startedAt); {
-	case hasTimer:
-	case early > 0:
-		time.AfterFunc(early, func() {
-			f.mu.Lock()
-			defer f.mu.Unlock()
-			f.startDeferredLocked()
-		})
-	default:
-		f.startDeferredLocked()
-	}
-	return f.asyncErr
-}
-
-// startDeferredLocked starts writing the deferred data, if any, after the write in flight.
-func (f *osFile) startDeferredLocked() {
-	if len(f.deferred) == 0 {
-		return
-	}
-	f.awaitPendingLocked()
-	f.pending, f.deferred, f.startedAt = f.deferred, f.pending, time.Now()
+	f.pending = append(f.pending, b...)
 	f.queue.Start(uring.Op{FD: f.Fd(), Data: f.pending})
+	return nil
 }
 
-// awaitPendingLocked waits for the write in flight, if any.
-func (f *osFile) awaitPendingLocked() {
+// waitAsyncLocked waits for the writeAsync in flight, if any.
+func (f *osFile) waitAsyncLocked() (err error) {
 	if len(f.pending) == 0 {
-		return
+		return nil
 	}
-	err := f.pathError(f.queue.Wait())
-	if errors.Is(err, uring.ErrIncomplete) {
+	if err = f.pathError(f.queue.Wait()); errors.Is(err, uring.ErrIncomplete) {
 		_, err = f.WriteAt(f.pending, 0)
 	}
-	f.pending, f.asyncErr = f.pending[:0], cmp.Or(f.asyncErr, err)
-}
-
-// waitAsyncLocked waits until the data of the last writeAsync is written.
-func (f *osFile) waitAsyncLocked() error {
-	f.startDeferredLocked()
-	f.awaitPendingLocked()
-	return f.asyncErr
+	f.pending = f.pending[:0]
+	return err
 }
 
 // Sync waits for pending writes and calls fdatasync.

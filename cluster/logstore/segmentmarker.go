@@ -34,7 +34,7 @@ func (p position) after(other position) bool {
 // Recovery uses it to distinguish an acknowledged append that was later corrupted from a torn
 // write, and to detect a missing segment.
 //
-// The marker is written within asyncInterval of each append, without a sync. After a crash or a
+// The marker is written after each append without a sync, so it survives a process crash. After
 // power loss it may lag the log but is never ahead of it. It is synced before a new segment is
 // used, when the log goes idle, and on Close.
 type tailMarker struct {
