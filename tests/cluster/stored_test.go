@@ -107,7 +107,16 @@ var (
 		"FT.CREATE skipping PREFIX 1 site: SKIPINITIALSCAN SCHEMA owner TEXT", "FT.CREATE scraps PREFIX 1 scrap: SCHEMA t TEXT", "HSET scrap:1 t x",
 		"SCRIPT LOAD #!lua␣flags=allow-key-locking⏎return␣1",
 		spanningGroups + " 1 held", "XDELEX held DELREF IDS 1 2",
+	}, 15: { // the retention is shorter than the rule's bucket, so the rule keeps a history
+		"TS.CREATE {m}short RETENTION 3 CHUNK_SIZE 48 ENCODING UNCOMPRESSED DUPLICATE_POLICY LAST", "TS.CREATE {m}count",
+		"TS.CREATERULE {m}short {m}count AGGREGATION count 100", "EVAL for␣i=1,20␣do␣redis.call('TS.ADD',KEYS[1],i,i)end␣return␣1 1 {m}short",
+		"RPUSH {l}from a b c d e", "CONFIG SET stream-info-all-fields yes", "FT.CREATE berita PREFIX 1 berita: LANGUAGE indonesian SCHEMA t TEXT",
 	}}
+	// loggedAt15 is like loggedAt13.
+	loggedAt15 = []string{
+		"TS.ADD {m}short 19 0", "TS.ADD {m}short 100 1", "LMOVEM {l}from {l}to LEFT RIGHT COUNT 3 BULK", "HSET berita:1 t membaca",
+		"EVAL return␣redis.call('SET',KEYS[1],redis.call('PUBLISH',ARGV[1],'m')) 1 counted news",
+	}
 	// loggedAt14 is like loggedAt13.
 	loggedAt14 = []string{
 		"FT.SUGADD phrases raft 1 INCR", "FT.SUGDEL phrases river", "JSON.DEL large $[?(@␣in␣[1,3])]", "JSON.NUMINCRBY large $[0] 1",
@@ -160,6 +169,8 @@ var (
 		"MEMORY USAGE held", "MEMORY USAGE held2", "XPENDING held g1", // the sizes include the holder index
 	}, 15: {
 		"GET chained:before", "GET chained:after", "LRANGE chained 0 -1",
+		"TS.RANGE {m}count - +", "LRANGE {l}to 0 -1", "CONFIG GET stream-info-all-fields", "FT.SEARCH berita baca NOCONTENT",
+		"GET counted", "HGETALL prepared", "TS.RANGE arrivals - +",
 	}}
 )
 
@@ -282,17 +293,8 @@ func recordStored(t *testing.T, kind string) {
 		do("RAFT.GROUP REMOVE g2")
 		s.WaitBalanced()
 	}
-	if version >= 15 { // the log has a chain that stops, so it has the last INCR twice
-		pipe := n.Client().Pipeline()
-		pipe.RPush(ctx, "chained", "a", "b")
-		pipe.Do(ctx, "BLPOP", "chained", 0)
-		pipe.Incr(ctx, "chained:before")
-		pipe.Do(ctx, "BLPOP", "chained:empty", 0.01)
-		last := pipe.Incr(ctx, "chained:after")
-		_, _ = pipe.Exec(ctx) // the timeout counts as an error
-		if got := last.Val(); got != 1 {
-			t.Fatalf("the chain: got %d, want 1", got)
-		}
+	if version >= 15 {
+		logVersion15(t, n)
 	}
 	if version >= 14 {
 		for _, line := range loggedAt14 {
@@ -317,6 +319,35 @@ func recordStored(t *testing.T, kind string) {
 	answers := transcript(t, n, upTo(version, reads, readsOf))
 	n.Term()
 	keepRecording(t, *record+"-"+kind, n.Dir, answers)
+}
+
+// logVersion15 writes the kinds of log entries that version 15 adds.
+func logVersion15(t *testing.T, n *proc.Node) {
+	pipe := n.Client().Pipeline() // a chain that stops, so the log has the last INCR twice
+	pipe.RPush(ctx, "chained", "a", "b")
+	pipe.Do(ctx, "BLPOP", "chained", 0)
+	pipe.Incr(ctx, "chained:before")
+	pipe.Do(ctx, "BLPOP", "chained:empty", 0.01)
+	last := pipe.Incr(ctx, "chained:after")
+	_, _ = pipe.Exec(ctx) // the timeout counts as an error
+	if got := last.Val(); got != 1 {
+		t.Fatalf("the chain: got %d, want 1", got)
+	}
+	pipe.Do(ctx, "HIMPORT", "PREPARE", "fields", "a", "b")
+	pipe.Do(ctx, "HIMPORT", "SET", "prepared", "fields", 1, 2)
+	pipe.Do(ctx, "TS.ADD", "arrivals", "*", 1)
+	pipe.Do(ctx, "TS.INCRBY", "arrivals", 1)
+	_, err := pipe.Exec(ctx)
+	proc.Must(t, err)
+	for range 2 { // the receivers of the script in loggedAt15
+		subscriber := n.Client().Subscribe(ctx, "news")
+		defer subscriber.Close()
+		_, err := subscriber.Receive(ctx)
+		proc.Must(t, err)
+	}
+	for _, line := range loggedAt15 {
+		n.MustDo(words(line)...)
+	}
 }
 
 // keepRecording stores a stopped node's data directory and its replies. It omits the files that a start replaces.

@@ -59,13 +59,14 @@ func TestStoredDataWithTiering(t *testing.T) {
 		t.Fatalf("no data directories: %v", err)
 	}
 	for _, file := range files {
+		version := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(file), "tiered"), ".txt")
 		for mode, flags := range map[string][]string{"with tiering": allCold, "without": {"--data-tiering", "no"}} {
 			t.Run(filepath.Base(file)+" "+mode, func(t *testing.T) {
 				t.Parallel()
 				n := proc.NewNode(t, "node1", longLeaderWait, "--log-store", "segments")
 				unpack(t, strings.TrimSuffix(file, ".txt")+".tar.gz", n.Dir)
 				n.Start(flags...).WaitReady(proc.Timeout)
-				if got, want := tieredTranscript(t, n), string(readFile(t, file)); got != want {
+				if got, want := tieredTranscript(t, n, version), string(readFile(t, file)); got != want {
 					t.Errorf("got\n%s\nwant\n%s", got, want)
 				}
 			})
@@ -73,8 +74,8 @@ func TestStoredDataWithTiering(t *testing.T) {
 	}
 }
 
-// tieredTranscript has the node's replies and its timeline.
-func tieredTranscript(t *testing.T, n *proc.Node) string {
+// tieredTranscript has the node's replies and its timeline. version is that of the recording.
+func tieredTranscript(t *testing.T, n *proc.Node, version string) string {
 	t.Helper()
 	cmd := exec.Command(proc.Build(t), "status", "--json", "--node", n.RESP)
 	cmd.Env = proc.Environ()
@@ -88,7 +89,11 @@ func tieredTranscript(t *testing.T, n *proc.Node) string {
 		}
 	}
 	proc.Must(t, json.Unmarshal(out, &status))
-	return fmt.Sprintf("%s%+v\n", transcript(t, n, slices.Concat(readsOf[14], coldReads)), status.History)
+	reads := slices.Concat(readsOf[14], coldReads)
+	if version != "14" {
+		reads = append(reads, "HPEXPIRETIME cold:hash FIELDS 2 f g")
+	}
+	return fmt.Sprintf("%s%+v\n", transcript(t, n, reads), status.History)
 }
 
 func recordTiered(t *testing.T) {
@@ -108,6 +113,9 @@ func recordTiered(t *testing.T) {
 		}
 	}
 	do(slices.Concat(writesOf[14], coldWrites))
+	if *record != "14" { // from version 15, the hash goes cold despite its deadline
+		do([]string{"HPEXPIREAT cold:hash 4102444800000 FIELDS 1 f"})
+	}
 	restoreSession(n, 1)
 	proc.Eventually(t, proc.Timeout, "nine values to go cold", func() error {
 		if info := n.Client().Info(ctx, "memory").Val(); !strings.Contains(info, "cold_keys:9\r") {
@@ -118,7 +126,7 @@ func recordTiered(t *testing.T) {
 	n.MustDo("RAFT.SNAPSHOT")
 	do(slices.Concat(coldChanges, loggedAt14))
 	restoreSession(n, 2)
-	answers := tieredTranscript(t, n)
+	answers := tieredTranscript(t, n, *record)
 	n.Term()
 	if files, _ := filepath.Glob(filepath.Join(n.Dir, "*/snapshots/*.cold/*")); len(files) == 0 {
 		t.Fatal("the snapshot has no cold files")
