@@ -79,10 +79,10 @@ func corrupt(x *exchange) bool {
 	return x.theirs[0] != '-' && bytes.HasPrefix(x.ours, []byte("-INVALIDOBJ"))
 }
 
-// offersLong reports whether a command may name, without adding, a member that is too long for a
-// listpack.
+// offersLong reports whether a command names a member that is too long for a listpack, and may either not add that
+// member, or first add a score of -0. Both show that Valkey converts the set earlier than Redis.
 func offersLong(args [][]byte) bool {
-	return (has(args[:1], "ZADD") || has(args[:1], "GEOADD")) && has(args, "XX") &&
+	return (has(args[:1], "ZADD") || has(args[:1], "GEOADD")) && hasAny(args, "XX", "-0") &&
 		slices.ContainsFunc(args, func(a []byte) bool { return len(a) > 64 })
 }
 
