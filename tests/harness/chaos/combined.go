@@ -27,6 +27,8 @@ const (
 	tightMemory = 32 << 20
 	// tightHeap is the GOMEMLIMIT of Profile.Limits.
 	tightHeap = "256MiB"
+	// fullDuration is the default Options.Duration. A shorter run injects only the faults that it draws.
+	fullDuration = 40 * time.Second
 )
 
 // Combined is like Run, for a cluster with the features of DrawProfile(opts.Seed). previous is the binary of the previous
@@ -38,7 +40,7 @@ func Combined(ctx context.Context, opts Options, previous string) (*Result, erro
 	if c.Upgrade && previous == "" {
 		return nil, errors.New("an upgrade needs the binary of the previous release in " + proc.PreviousEnv)
 	}
-	known := nemesis.CombinedNames(nemesis.Features{Groups: c.Groups, Forwarding: c.Forwarding, Learners: c.hasLearners(), Volumes: c.Permanent})
+	known := c.Profile.faults()
 	if i := slices.IndexFunc(opts.Faults, func(name string) bool { return !slices.Contains(known, name) }); i >= 0 {
 		return nil, fmt.Errorf("this configuration has no fault %q; choose from %s", opts.Faults[i], strings.Join(known, ", "))
 	}
@@ -180,7 +182,10 @@ func (c *combined) work(ctx context.Context) error {
 	}
 	defer c.startClients(late).Stop()
 	defer c.awaitAborts()
-	if err := c.injectShort(ctx, duration); err != nil || !c.Permanent {
+	if err := c.injectShort(ctx, duration); err != nil {
+		return err
+	}
+	if err := c.injectLate(ctx); err != nil || !c.Permanent {
 		return err
 	}
 	return c.injectPermanent(ctx)
@@ -201,7 +206,25 @@ func (c *combined) injectShort(ctx context.Context, duration time.Duration) erro
 	}, duration)
 }
 
-// injectPermanent runs one step of permanent faults, and one more for each minute of Options.Duration.
+// injectLate injects each fault for late writes that the run allows and has not drawn.
+func (c *combined) injectLate(ctx context.Context) error {
+	for _, kind := range nemesis.LateNames() {
+		if slices.Contains(c.opts.Faults, kind) && c.lacks(ctx, kind) && !c.step(ctx, nemesis.Step{Kinds: []string{kind}, Seed: c.opts.Seed}) {
+			return errNoService
+		}
+	}
+	return nil
+}
+
+// lacks reports whether the run should add a fault that it has not drawn. A run draws only about a dozen of more than
+// fifty kinds, so even ten seeds would often miss a given one.
+func (c *combined) lacks(ctx context.Context, kind string) (lacks bool) {
+	c.locked(func() { lacks = c.run.faults[kind] == 0 })
+	return lacks && c.opts.Duration >= fullDuration && ctx.Err() == nil
+}
+
+// injectPermanent runs one step of permanent faults, and one more for each minute of Options.Duration. It adds a step
+// with stalls and one with distances, unless the earlier steps had them.
 func (c *combined) injectPermanent(ctx context.Context) error {
 	planner, err := nemesis.NewPlanner(c.opts.Seed, nil)
 	if err != nil {
@@ -209,6 +232,14 @@ func (c *combined) injectPermanent(ctx context.Context) error {
 	}
 	for i := range uint64(1 + c.opts.Duration/time.Minute) {
 		if ctx.Err() == nil && !c.permanentStep(ctx, planner, c.opts.Seed<<16+i) {
+			return errNoService
+		}
+	}
+	for _, kind := range []string{"stall", "distance"} {
+		if planner, err = nemesis.NewPlanner(c.opts.Seed, []string{kind}); err != nil {
+			return err
+		}
+		if c.lacks(ctx, kind) && !c.permanentStep(ctx, planner, c.opts.Seed) {
 			return errNoService
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+
+	"github.com/raftkv/raftkv/tests/harness/chaos/nemesis"
 )
 
 // A Profile is the set of features that a combined run asks for. It may be one that the product refuses.
@@ -71,6 +73,11 @@ func DrawProfile(seed uint64) Profile {
 
 // hasLearners reports whether a learner joins each group.
 func (p Profile) hasLearners() bool { return p.Learner || p.Promotion }
+
+// faults returns the short faults that the profile allows, apart from those of Clocks.
+func (p Profile) faults() []string {
+	return nemesis.CombinedNames(nemesis.Features{Groups: p.Groups, Forwarding: p.Forwarding, Learners: p.hasLearners(), Volumes: p.Permanent})
+}
 
 // routes reports whether plain clients use routing ports.
 func (p Profile) routes() bool { return p.Groups && p.Forwarding }

@@ -6,7 +6,38 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/harness/chaos/nemesis"
 )
+
+// Each kind of fault is in the schedule of one of the first ten seeds. A seed with permanent faults can draw all of those.
+func TestTenSeedsCanDrawEveryFault(t *testing.T) {
+	drawn := map[string]bool{}
+	for seed := uint64(1); seed <= 10; seed++ {
+		p := DrawProfile(seed)
+		schedule, err := nemesis.NewSchedule(seed, p.faults(), true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range nemesis.AllNames() {
+			kinds := schedule.Next().Kinds
+			if p.Clocks {
+				kinds = append(kinds, schedule.NextWithClock().Kinds...)
+			}
+			if p.Permanent {
+				kinds = append(kinds, nemesis.PermanentNames()...)
+			}
+			for _, kind := range kinds {
+				drawn[kind] = true
+			}
+		}
+	}
+	for _, kind := range slices.Concat(nemesis.AllNames(), nemesis.LateNames(), nemesis.PermanentNames()) {
+		if !drawn[kind] {
+			t.Errorf("no seed can draw %s", kind)
+		}
+	}
+}
 
 // Every block of seeds has all combinations of any three options.
 func TestSeedsCoverAllTriples(t *testing.T) {

@@ -66,7 +66,12 @@ var kinds = []*kind{
 }
 
 // forwardingKinds need forwarding ports, and a slot that stays in each group.
-var forwardingKinds = []string{"hang-follower", "pause-forwarder", "hold-follower", "pause-relay", "hold-router"}
+var forwardingKinds = append(LateNames(), "hang-follower")
+
+// LateNames returns the faults that provoke late writes.
+func LateNames() []string {
+	return []string{"pause-forwarder", "hold-follower", "pause-relay", "hold-router"}
+}
 
 // NeedsFaultsTag reports whether a fault sets clocks or holds a move, which an ordinary binary does not allow.
 func NeedsFaultsTag(name string) bool {
@@ -78,8 +83,13 @@ func SendsCommands(name string) bool {
 	return find(name).group == alone || find(name).group == requests || name == "swap"
 }
 
+// AllNames returns every kind of short fault, whatever cluster it needs.
+func AllNames() []string { return kindNames(allKinds()) }
+
+func allKinds() []*kind { return slices.Concat(kinds, groupKinds, moveKills, learnerKinds) }
+
 func find(name string) *kind {
-	for _, k := range slices.Concat(kinds, groupKinds, moveKills, learnerKinds) {
+	for _, k := range allKinds() {
 		if k.name == name {
 			return k
 		}
