@@ -276,6 +276,7 @@ func (r *run) newPlaces(nodes fleet.Options) (all []workload.Place) {
 		if r.opts.profile != nil && r.opts.profile.Users {
 			p.User = appUser
 		}
+		p.LowMemory = r.opts.profile != nil && r.opts.profile.Storm
 		all = append(all, p)
 	}
 	return all

@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 	"github.com/raftkv/raftkv/tests/harness/chaos/fleet"
 	"github.com/raftkv/raftkv/tests/harness/chaos/nemesis"
+	"github.com/raftkv/raftkv/tests/harness/chaos/storm"
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
 	"github.com/raftkv/raftkv/tests/harness/hashtag"
 	"github.com/raftkv/raftkv/tests/internal/proc"
@@ -72,7 +73,7 @@ func Combined(ctx context.Context, opts Options, previous string) (*Result, erro
 			c.violate("the promotion: %v", err)
 		}
 	}
-	summary += c.conclude()
+	summary += c.conclude() + c.checkStorm()
 	res, err := c.evaluate()
 	res.Summary += summary
 	return res, err
@@ -84,6 +85,7 @@ type combined struct {
 	Profile
 	filler workload.Filler
 	status *statusLog
+	storm  *storm.Overlay // nil until the storm starts
 }
 
 // configure returns the options with which the cluster starts.
@@ -106,6 +108,12 @@ func (c *combined) configure(opts Options, previous string) Options {
 		if o.on && !slices.Contains(opts.Workloads, o.Workload) {
 			opts.Workloads = append(slices.Clip(opts.Workloads), o.Workload)
 		}
+	}
+	if c.Storm { // its loads keep the machine busy
+		opts.Untimed = true
+	}
+	if c.Storm && c.Eviction { // the storm's keys displace all keys with a TTL
+		opts.Workloads = slices.DeleteFunc(slices.Clone(opts.Workloads), func(w check.Workload) bool { return expires(string(w) + ":") })
 	}
 	if opts.Untimed { // a stall is no reason for an election
 		opts.flags = append(opts.flags, "--network", "wan")
@@ -174,6 +182,9 @@ func (c *combined) work(ctx context.Context) error {
 		}
 		duration /= 2
 	}
+	if err := c.limitMemory(); err != nil {
+		return fmt.Errorf("limiting the memory: %w", err)
+	}
 	if err := c.enableNewFeatures(); err != nil {
 		return err
 	}
@@ -182,6 +193,7 @@ func (c *combined) work(ctx context.Context) error {
 	}
 	defer c.startClients(late).Stop()
 	defer c.awaitAborts()
+	defer c.startStorm()()
 	if err := c.injectShort(ctx, duration); err != nil {
 		return err
 	}

@@ -30,6 +30,7 @@ type Profile struct {
 	Permanent  bool // faults that do not heal, as in Liveness
 	Clocks     bool // wall clocks that are wrong, jump and drift
 	Promotion  bool // of the learners, which it implies, and a failback
+	Storm      bool // the memory storm's loads, on nodes with a memory limit
 }
 
 // blockSize is the number of consecutive seeds, from 1, that form a Plackett-Burman design. In a block, any two options take
@@ -52,7 +53,7 @@ func (p *Profile) options() []option {
 		{"tls", &p.TLS, true}, {"users", &p.Users, true}, {"archive", &p.Archive, true}, {"eviction", &p.Eviction, true},
 		{"limits", &p.Limits, true}, {"learner", &p.Learner, true}, {"upgrade", &p.Upgrade, false}, {"tiering", &p.Tiering, true},
 		{"http", &p.HTTP, true}, {"series", &p.Series, true}, {"permanent", &p.Permanent, false}, {"clocks", &p.Clocks, false},
-		{"promotion", &p.Promotion, false},
+		{"promotion", &p.Promotion, false}, {"storm", &p.Storm, false},
 	}
 }
 

@@ -83,6 +83,9 @@ func (s *statusLog) observeWrites(ctx context.Context, p workload.Place, group i
 		ctx, cancel := context.WithTimeout(context.Background(), attemptTimeout)
 		defer cancel()
 		err := session.Works(ctx, "probe:"+hashtag.For(fixedSlot(group)))
+		if p.ExpectsOOM(err) {
+			return nil // the storm's requests take the free memory for moments, which is no fault of the cluster
+		}
 		if _, refused := errors.AsType[redis.Error](err); !refused && (s.opts.Untimed || s.impaired.Load()) {
 			return nil // a busy machine, or the client's own impaired link, can time out the writes of a healthy cluster
 		}

@@ -69,7 +69,7 @@ func (n *Node) run(cmd *exec.Cmd, limit time.Duration) ([]byte, error) {
 // serves. Only one may run at a time. The flags are for raftkv restore.
 func (n *Node) Restored(file string, limit time.Duration, flags ...string) (*Node, error) {
 	opts := n.options()
-	opts.Env, opts.Flags, opts.Release = nil, nil, "" // planted bugs and limits apply only to the cluster under test
+	opts.Env, opts.Flags, opts.Wrapper, opts.Release = nil, nil, nil, "" // planted bugs and limits apply only to the cluster under test
 	restored := &Node{
 		Process: newProcess("restored", opts.Dir, n.Side),
 		Index:   n.Index, Side: n.Side, opts: opts, id: "restored-" + n.Name, dir: file + ".data", portOffset: restoredPortOffset,

@@ -111,9 +111,11 @@ func (n *Node) Rejoin(seeds []string) error {
 // Clone returns an unstarted node with the same ID and host as n, a copy of its data, and different
 // ports.
 func (n *Node) Clone(copied string) *Node {
+	opts := n.options()
+	opts.Wrapper = nil // the clone must not use up the original's memory limit
 	return &Node{
 		Process: newProcess(n.Name+"-twin", n.opts.Dir, n.Side), clock: n.clock, group: n.group,
-		Index: n.Index, Side: n.Side, opts: n.options(), id: n.ID(), dir: copied, portOffset: n.portOffset + clonePortOffset,
+		Index: n.Index, Side: n.Side, opts: opts, id: n.ID(), dir: copied, portOffset: n.portOffset + clonePortOffset,
 	}
 }
 

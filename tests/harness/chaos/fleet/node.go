@@ -223,12 +223,22 @@ func (n *Node) Client() *redis.Client { return n.client(n.RESPAddr(), "") }
 // given connection name. The caller must close it.
 func (n *Node) Forwarding(name string) *redis.Client { return n.client(n.ForwardAddr(), name) }
 
+// Forwards reports whether the node has a forwarding port.
+func (n *Node) Forwards() bool { return n.options().Forward }
+
+// Password returns the default user's password, or "".
+func (n *Node) Password() string { return n.opts.Password }
+
+// Dial connects from the node's own host to one of its addresses, with TLS if the fleet uses it.
+func (n *Node) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return network.Secure(n.Side.DialLocal, n.opts.Certs.Client())(ctx, addr)
+}
+
 func (n *Node) client(addr, name string) *redis.Client {
-	dial := network.Secure(n.Side.DialLocal, n.opts.Certs.Client())
 	return redis.NewClient(&redis.Options{
 		Addr: addr, ClientName: name, MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true, ContextTimeoutEnabled: true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
-		Dialer:                   func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
+		Dialer:                   func(ctx context.Context, _, addr string) (net.Conn, error) { return n.Dial(ctx, addr) },
 		Password:                 n.opts.Password,
 		ReadTimeout:              -1,           // bounded by the context
 		DialTimeout:              proc.Timeout, // the default of 5 s is too short for a handshake on a busy machine

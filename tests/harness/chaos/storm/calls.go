@@ -39,7 +39,7 @@ var declared = sync.OnceValue(func() (all []spec.Command) {
 func (p *phase) drawCalls(r *rand.Rand, indexed, preserve bool) error {
 	for left := oneOf(r, 1, 1, 2, 3); left > 0; left-- {
 		c := drawCommand(r, p.data.shape, indexed)
-		for preserve && destroys(&c) || p.route == toReplica && c.Kind == spec.Write {
+		for preserve && destroys(&c) || p.route == toReplica && c.Kind == spec.Write || p.shared && !c.HasKeys() && c.Kind != spec.Read {
 			c = drawCommand(r, p.data.shape, indexed)
 		}
 		args, err := drawArguments(r, &c, p.data)

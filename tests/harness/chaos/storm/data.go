@@ -3,6 +3,7 @@
 package storm
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -23,15 +24,18 @@ var tags = [...]string{"{b}", "{a}"}
 type dataset struct {
 	number         int
 	shape          *shape
-	keys           int // a multiple of len(tags)
-	size, elements int // of each value; size is ignored for types with only numbers or short names
+	keys           int    // a multiple of len(tags)
+	size, elements int    // of each value; size is ignored for types with only numbers or short names
+	tag            string // if set, the hash tag of all keys
 }
 
 func (d dataset) prefix() string { return fmt.Sprintf("d%d:", d.number) }
 
 func (d dataset) indexName() string { return fmt.Sprint("index", d.number) }
 
-func (d dataset) key(i int) string { return fmt.Sprintf("%s%s%07d", d.prefix(), tags[i%len(tags)], i) }
+func (d dataset) key(i int) string {
+	return fmt.Sprintf("%s%s%07d", d.prefix(), cmp.Or(d.tag, tags[i%len(tags)]), i)
+}
 
 func (d dataset) String() string {
 	return fmt.Sprintf("%s %d keys of type %s, each %d bytes in %d elements (%d MiB)", d.prefix(), d.keys, d.shape.groups[0], d.size, d.elements, d.keys*d.size/mib)

@@ -71,6 +71,9 @@ func (l *load) run(ctx context.Context) {
 	finished.Wait()
 }
 
+// writtenKeys returns about how many keys a load that fills has written, as a multiple of len(tags).
+func (l *load) writtenKeys() int { return min(l.keys, int(l.done.Load())/len(tags)*len(tags)*l.depth) }
+
 func (l *load) connect(ctx context.Context) (*client, error) {
 	conn, err := l.dial(ctx)
 	if err != nil {
@@ -78,6 +81,10 @@ func (l *load) connect(ctx context.Context) (*client, error) {
 	}
 	c := &client{Conn: conn, received: &l.received, isHTTP: l.route == toHTTP, late: l.readsLate}
 	c.in, c.out = bufio.NewReaderSize(c, 64*kib), bufio.NewWriterSize(conn, 64*kib)
+	if l.password != "" && !c.isHTTP {
+		c.out.WriteString(respclient.Encode("AUTH", l.password))
+		c.pending++
+	}
 	if l.route == toReplica {
 		c.out.WriteString(respclient.Encode("READONLY")) // sent with the first request
 		c.pending++

@@ -140,15 +140,19 @@ func (n *node) do(ctx context.Context, words ...string) (any, error) {
 	defer context.AfterFunc(ctx, func() { client.Close() })()
 	ctx, cancel := context.WithTimeout(ctx, proc.Timeout)
 	defer cancel()
-	args := make([]any, len(words))
-	for i, word := range words {
-		args[i] = word
-	}
-	reply, err := client.Do(ctx, args...).Result()
+	reply, err := client.Do(ctx, arguments(words)...).Result()
 	if err != nil {
 		return nil, fmt.Errorf("%s at %s: %w", words[0], n.Name, err)
 	}
 	return reply, nil
+}
+
+func arguments(words []string) []any {
+	args := make([]any, len(words))
+	for i, word := range words {
+		args[i] = word
+	}
+	return args
 }
 
 // close kills the processes and removes the cgroup.

@@ -48,6 +48,9 @@ type phase struct {
 	clients, depth int  // depth is the number of keys in each request
 	hot            bool // all clients use the same two keys
 	readsLate      bool // the clients pause before they read their first replies
+
+	shared   bool   // the cluster has other clients, so a call without keys must be a read
+	password string // of the default user, or ""
 }
 
 // A form is the way in which a request holds its calls.
@@ -78,8 +81,7 @@ func Draw(seed uint64) (*Scenario, error) {
 	sets := s.drawDatasets(r)
 	unindexed := map[int]bool{} // the data sets that get their index once they are written
 	for _, d := range sets {
-		p := phase{data: d, fills: true, form: pipeline, route: s.routes()[0], depth: max(1, 256*kib/d.size)}
-		p.clients = min(4, 1+2*mib/d.size) // a small node may refuse several large commands at once
+		p := s.fillPhase(d)
 		p.state, p.pick = s.drawState(r, true), r.IntN(1000)
 		if d.shape.schema != "" && r.IntN(3) > 0 {
 			p.index = r.IntN(3) == 0
@@ -122,7 +124,7 @@ func (s *Scenario) Only(numbers []string) error {
 func (s *Scenario) drawCluster(r *rand.Rand) {
 	layout := oneOf(r, [2]int{1, 1}, [2]int{1, 3}, [2]int{1, 3}, [2]int{2, 1})
 	s.groups, s.voters = layout[0], layout[1]
-	s.settings = nodeSettings{limit: oneOf(r, 128, 128, 192, 256) * mib, tiering: r.IntN(5) < 3}
+	s.settings = nodeSettings{limit: drawLimit(r), tiering: r.IntN(5) < 3}
 	if s.settings.tiering {
 		s.settings.tieringMemory = s.settings.limit / mib * oneOf(r, 0, 0, 10, 55) / 100 * mib
 	}
@@ -131,6 +133,8 @@ func (s *Scenario) drawCluster(r *rand.Rand) {
 	}
 	s.archive, s.cache, s.deletesFirst = r.IntN(4) == 0, r.IntN(8) == 0, r.IntN(3) == 0
 }
+
+func drawLimit(r *rand.Rand) int { return oneOf(r, 128, 128, 192, 256) * mib }
 
 // drawDatasets returns up to three data sets. Only the last one is likely to exceed the memory.
 func (s *Scenario) drawDatasets(r *rand.Rand) []dataset {
@@ -148,6 +152,13 @@ func (s *Scenario) drawDatasets(r *rand.Rand) []dataset {
 		sets[i] = d
 	}
 	return sets
+}
+
+// fillPhase returns the phase that writes a data set.
+func (s *Scenario) fillPhase(d dataset) phase {
+	p := phase{data: d, state: steady, fills: true, form: pipeline, route: s.routes()[0], depth: max(1, 256*kib/d.size)}
+	p.clients = min(4, 1+2*mib/d.size) // a small node may refuse several large commands at once
+	return p
 }
 
 func (s *Scenario) drawSweep(r *rand.Rand, d dataset) phase {

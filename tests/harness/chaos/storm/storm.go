@@ -183,7 +183,7 @@ func (r *run) runLoad(ctx context.Context, p *phase) error {
 	cancel()
 	clients.Wait()
 	if p.fills {
-		l.keys = min(l.keys, int(l.done.Load())/len(tags)*len(tags)*p.depth)
+		l.keys = l.writtenKeys()
 		r.written[p.data.number] = l.keys
 	}
 	r.logf("  %d keys of %s at %s: %s; peak RSS %v MiB", l.keys, p.data.prefix(), target, l.summary(), r.peaks())

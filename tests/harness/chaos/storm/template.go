@@ -4,6 +4,7 @@ package storm
 
 import (
 	"bufio"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -62,7 +63,8 @@ func (p *phase) encode(calls [][]string, repeats int) template {
 		path := map[form]string{pipeline: "pipeline", multi: "multi-exec"}[p.form]
 		t.head, t.tail = when(path != "", "["), when(path != "", "]")
 		length := len(t.head) + repeats*(len(t.body)+1) - 1 + len(t.tail)
-		t.head = fmt.Sprintf("POST /%s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", path, length, t.head)
+		login := when(p.password != "", "Authorization: Basic "+base64.StdEncoding.EncodeToString([]byte("default:"+p.password))+"\r\n")
+		t.head = fmt.Sprintf("POST /%s HTTP/1.1\r\nHost: localhost\r\n%sContent-Length: %d\r\n\r\n%s", path, login, length, t.head)
 		return t
 	}
 	var body strings.Builder

@@ -58,6 +58,8 @@ type Place struct {
 	User     string            // "" for the default user
 	Password string            // "" for no login
 	TLS      *tls.Config       // nil for plaintext
+	// LowMemory is set if other clients exhaust the nodes' memory, so that any command may get OOM.
+	LowMemory bool
 }
 
 // dial connects from the clients' host. A handshake may take as long as a reply, because clients that abandon
@@ -329,7 +331,7 @@ func (c *caller) classify(replies []any, err error, writtenBefore int64) answer 
 	a := answer{replies: replies, outcome: check.OK}
 	if err != nil && !errors.Is(err, redis.Nil) {
 		a.err = err
-		a.outcome = outcome(err, c.written.Load() != writtenBefore)
+		a.outcome = c.place.outcome(err, c.written.Load() != writtenBefore)
 	}
 	return a
 }

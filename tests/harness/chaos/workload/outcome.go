@@ -33,6 +33,20 @@ func outcome(err error, written bool) check.Outcome {
 	return check.Failed
 }
 
+// outcome is like the function outcome, but also counts an expected OOM as a refusal.
+func (p Place) outcome(err error, written bool) check.Outcome {
+	if p.ExpectsOOM(err) {
+		return check.Failed
+	}
+	return outcome(err, written)
+}
+
+// ExpectsOOM reports whether err is an OOM reply from a cluster that is meant to run out of memory.
+func (p Place) ExpectsOOM(err error) bool {
+	var reply redis.Error
+	return p.LowMemory && errors.As(err, &reply) && strings.HasPrefix(reply.Error(), "OOM ")
+}
+
 // unexpected reports whether an error is a reply that no fault explains.
 func unexpected(err error) bool {
 	var reply redis.Error

@@ -130,7 +130,7 @@ func (r *routedClient) pipeline(ctx context.Context, keys []string) (known bool)
 		for range request.commands { // the last decides, because an error makes EXEC fail
 			reply, err := r.wire.next(ctx)
 			if a = (answer{replies: []any{reply}, outcome: check.OK, err: err}); err != nil {
-				a.outcome = outcome(err, true)
+				a.outcome = r.caller.place.outcome(err, true)
 			}
 			if err != nil && reply == nil { // later replies would be out of step
 				r.wire.close()

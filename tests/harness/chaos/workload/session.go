@@ -109,7 +109,7 @@ func unexplained(err error, mode Mode) bool {
 
 // note records err if it is unexplained.
 func (r *Recorder) note(err error, p Place, mode Mode) {
-	if !unexplained(err, mode) {
+	if !unexplained(err, mode) || p.ExpectsOOM(err) {
 		return
 	}
 	r.mu.Lock()
