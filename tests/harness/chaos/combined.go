@@ -203,19 +203,25 @@ func (c *combined) work(ctx context.Context) error {
 	return c.injectPermanent(ctx)
 }
 
-// injectShort injects short faults for a time. With Profile.Clocks, every other step starts with a clock fault.
+// injectShort injects short faults for a time, and at least during the storm's first round.
+// With Profile.Clocks, every other step starts with a clock fault.
 func (c *combined) injectShort(ctx context.Context, duration time.Duration) error {
 	schedule, err := nemesis.NewSchedule(c.opts.Seed, c.opts.Faults, c.opts.Short)
 	if err != nil {
 		return err
 	}
 	steps := 0
-	return c.inject(ctx, func() nemesis.Step {
+	next := func() nemesis.Step {
 		if steps++; c.Clocks && steps%2 == 1 {
 			return schedule.NextWithClock()
 		}
 		return schedule.Next()
-	}, duration)
+	}
+	err = c.inject(ctx, next, duration)
+	for err == nil && ctx.Err() == nil && c.Storm && !c.storm.Warm() {
+		err = c.inject(ctx, next, duration/4)
+	}
+	return err
 }
 
 // injectLate injects each fault for late writes that the run allows and has not drawn.

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -21,20 +22,22 @@ import (
 
 const (
 	// An overlay's loads end by wall time, because faults reset the nodes' CPU times.
-	overlayFillTime, overlaySweepTime = 10 * time.Second, 3 * time.Second
+	overlayFillTime, overlaySweepTime = 30 * time.Second, 3 * time.Second
 	sweepsPerRound                    = 4
 	// requestTimeout bounds an overlay's own requests, whose node a fault may hit.
 	requestTimeout = 5 * time.Second
 )
 
 // An Overlay runs the storm's loads on a cluster that has other clients and faults. It changes only its own keys and
-// indexes. Its methods must not run concurrently.
+// indexes. Only Warm may be called during Run.
 type Overlay struct {
 	seed   uint64
 	limit  int
 	nodes  []*node
 	groups []*fleet.Fleet
 	logf   func(format string, args ...any)
+
+	warm atomic.Bool
 
 	loads, requests, refused int
 	peak                     int64 // the largest resident size of any node
@@ -58,12 +61,14 @@ func NewOverlay(seed uint64, servers []*fleet.Node, groups []*fleet.Fleet, logf 
 // Run repeats rounds until ctx is done, and then deletes its keys and indexes. It returns an error if the cluster does
 // not allow that in time.
 func (o *Overlay) Run(ctx context.Context) error {
+	defer o.warm.Store(true)
 	for round := uint64(1); ctx.Err() == nil; round++ {
 		phases, err := o.drawRound(round)
 		if err != nil {
 			return err
 		}
 		o.runRound(ctx, phases)
+		o.warm.Store(true)
 		if err := await(context.WithoutCancel(ctx), func() error { return o.remove(phases[0].data) }); err != nil {
 			return fmt.Errorf("the deletion of the keys: %w", err)
 		}
@@ -71,13 +76,20 @@ func (o *Overlay) Run(ctx context.Context) error {
 	return nil
 }
 
+// Warm reports whether Run has finished the loads of its first round, or has returned.
+func (o *Overlay) Warm() bool { return o.warm.Load() }
+
 // drawRound returns a phase that writes a data set, and phases that sweep over it. All keys of a round are in one slot,
 // so that one leader accepts them even without routers.
 func (o *Overlay) drawRound(round uint64) ([]phase, error) {
 	r, settings := rand.New(rand.NewPCG(o.seed, round)), nodeSettings{limit: o.limit}
 	s := &Scenario{groups: 1, voters: len(o.groups[0].Nodes), settings: settings, last: settings}
 	d := s.drawDatasets(r)[0]
-	d.tag, d.keys = oneOf(r, tags[:]...), o.limit*oneOf(r, 40, 150)/100/d.size/len(tags)*len(tags)
+	percent := oneOf(r, 40, 150)
+	if round == 1 { // large strings and hashes fill the memory quickly even on a busy machine
+		d.shape, d.size, d.elements, percent = oneOf(r, shapes[:2]...), 900_000, 8, 150
+	}
+	d.tag, d.keys = oneOf(r, tags[:]...), o.limit*percent/100/d.size/len(tags)*len(tags)
 	phases := []phase{s.fillPhase(d)}
 	indexed := d.shape.schema != "" && r.IntN(3) > 0
 	phases[0].index = indexed
@@ -106,7 +118,9 @@ func (o *Overlay) runRound(ctx context.Context, phases []phase) {
 		if p.index {
 			_, _ = ask(leader, d.indexCreation()...) // a fault may prevent it
 		}
-		l := o.runLoad(ctx, &p, keys, group, leader)
+		target, addr := o.endpoint(&p, group, leader)
+		l := &load{phase: &p, keys: keys, outcomes: map[string]int{}}
+		o.runLoad(ctx, l, target, addr)
 		if p.fills {
 			keys = l.writtenKeys()
 		}
@@ -124,21 +138,20 @@ func (o *Overlay) runRound(ctx context.Context, phases []phase) {
 	}
 }
 
-// runLoad runs the clients of a phase on the given number of keys.
-func (o *Overlay) runLoad(ctx context.Context, p *phase, keys int, group *fleet.Fleet, leader *fleet.Node) *load {
-	target, addr := o.endpoint(p, group, leader)
-	p.password = target.Password()
-	l := &load{phase: p, keys: keys, requests: p.templates(), outcomes: map[string]int{}}
+// runLoad runs a load at an address of target.
+func (o *Overlay) runLoad(ctx context.Context, l *load, target *fleet.Node, addr string) {
+	l.password = target.Password()
+	l.requests = l.templates()
 	l.dial = func(ctx context.Context) (net.Conn, error) { return target.Dial(ctx, addr) }
 	timeout := overlaySweepTime
-	if p.fills {
+	if l.fills {
 		timeout = overlayFillTime
-	} else if p.hot {
+	} else if l.hot {
 		l.keys = len(tags)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	o.logf("storm at %s: %s", target.Name, p)
+	o.logf("storm at %s: %s", target.Name, l.phase)
 	l.run(ctx)
 	o.logf("storm at %s: %s", target.Name, l.summary())
 	o.loads++
@@ -151,7 +164,6 @@ func (o *Overlay) runLoad(ctx context.Context, p *phase, keys int, group *fleet.
 		peak, _ := n.PeakMemory() // 0 if it is down
 		o.peak = max(o.peak, peak)
 	}
-	return l
 }
 
 // endpoint returns the node and the address for a phase's route. Without forwarding ports, toFollower is the leader.
