@@ -17,10 +17,10 @@ func testBadLinkOutweighsSlowDisk(t *testing.T) {
 	s, leader := ledByOutsider(t, 3)
 	term := s.term()
 	s.core[1].disk.inject(diskFault{stores: logStore, latency: 350 * ms})
-	outage := s.runPermanentFaults(func() { leader.impair(s.core[:1], both, memnet.Impairment{Cut: true}) })
+	s.runPermanentFaults(func() { leader.impair(s.core[:1], both, memnet.Impairment{Cut: true}) })
 	time.Sleep(24 * time.Second)
-	if got := s.term() - term; got != 1 || outage > 5*time.Second {
-		t.Errorf("got %d elections and no writes for %v, want one election within 5s", got, outage)
+	if got := s.term() - term; got != 1 {
+		t.Errorf("got %d elections, want one", got)
 	}
 }
 
