@@ -336,6 +336,11 @@ func (g *generator) limit(b *entry.Batch, m *Machine) {
 	b.Proposals = append(b.Proposals, evict.Proposal(victims))
 }
 
+// unblockingWrites has a write for each type of value that a client can wait for.
+var unblockingWrites = map[string]string{
+	"list": "RPUSH k 1 2", "zset": "ZADD k 1 a 2 b", "stream": "XADD k * f v", "TSDB-TYPE": "TS.ADD k * 1",
+}
+
 // waiting generates blocking commands, usually followed by a write that unblocks one.
 func (g *generator) waiting() (ps []entry.Proposal) {
 	db := max(0, g.IntN(6)-3)
@@ -349,7 +354,10 @@ func (g *generator) waiting() (ps []entry.Proposal) {
 		known, _ := table().Get(call.Args[0])
 		if wait, ok := known.Waits(call.Args, 1<<62); ok && len(ps) == want {
 			key := string(wait.Keys[g.IntN(len(wait.Keys))])
-			fill := map[string]string{"list": "RPUSH k 1 2", "zset": "ZADD k 1 a 2 b", "stream": "XADD k * f v"}[types.Table().Storage().Name(wait.For)]
+			fill, ok := unblockingWrites[types.Table().Storage().Name(wait.For)]
+			if !ok {
+				panic("unblockingWrites has no write for " + c.FullName())
+			}
 			ps = slices.Insert(ps, 0, entry.Proposal{DB: db, Commands: writes("DEL k")})
 			ps = append(ps, entry.Proposal{DB: db, Atomic: g.IntN(2) == 0, Commands: writes(fill)})
 			ps[0].Commands[0].Args[1], ps[len(ps)-1].Commands[0].Args[1] = []byte(key), []byte(key)
