@@ -7,7 +7,7 @@ set -eu
 cd "$(dirname "$0")/../.."
 
 # The workflow's matrix lists the same parts, which tests/arch checks.
-parts="units cluster disk memory sharding programs others harness stores race"
+parts="fsm units cluster disk memory tiering sharding programs others harness stores race"
 
 # directories PART prints the directories below tests that a part takes. The part others takes all that remain.
 directories() {
@@ -20,9 +20,19 @@ directories() {
 	esac
 }
 
+packages() {
+	for name in $(directories "$1"); do echo "./tests/$name/..."; done
+}
+
 unassigned() {
 	assigned=$(for part in $parts; do directories "$part"; done | tr ' ' '\n' | paste -sd '|' -)
 	"${GO:-go}" list -e -tags integration,nightly ./tests/... | grep -v -E "/tests/($assigned)(/|\$)"
+}
+
+# tiering_tests prints a pattern for the tests in tests/memory that the part tiering takes from the part memory.
+tiering_tests() {
+	names=$(cd tests/memory && sed -n 's/^func \(Test[A-Za-z0-9]*\)(.*/\1/p' cold*.go sizing*.go tiering*.go tools*.go)
+	echo "^($(echo "$names" | paste -sd '|' -))\$"
 }
 
 go_test() {
@@ -32,7 +42,10 @@ go_test() {
 # shellcheck disable=SC2046 # lists of packages
 run() {
 	case $1 in
-	units) go_test ./fsm/... ./cluster/... ./server/... ./resp/... ./cmd/... ;;
+	fsm) go_test ./fsm/... ;;
+	units) go_test ./cluster/... ./server/... ./resp/... ./cmd/... ;;
+	memory) go_test -skip "$(tiering_tests)" $(packages memory) ;;
+	tiering) go_test -run "$(tiering_tests)" ./tests/memory ;;
 	others) go_test $(unassigned) ;;
 	harness) (cd tests/harness && go_test ./...) ;;
 	stores)
@@ -40,7 +53,7 @@ run() {
 			(export RAFTKV_TEST_IO_URING=no && go_test ./tests/disk)
 		;;
 	race) "$MAKE" --no-print-directory race RACE_SKIP="$CRASH_MATRICES" && sh tests/tools/fuzz.sh "${FUZZTIME:-5s}" ;;
-	*) go_test $(for name in $(directories "$1"); do echo "./tests/$name/..."; done) ;;
+	*) go_test $(packages "$1") ;;
 	esac
 }
 
