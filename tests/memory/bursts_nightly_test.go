@@ -33,7 +33,7 @@ func TestBurstsFitTheLimit(t *testing.T) {
 		{name: "http-gets", send: overHTTP("POST", "/pipeline", jsonList(`["GET","{far}"]`, 2), 2*size)},
 		{name: "http-multi", send: overHTTP("POST", "/multi-exec", `[["SET","{far}","`+value+`"],["GET","{far}"]]`, size)},
 	} {
-		b.clients, b.mayFail = 500, true
+		b.clients, b.mayFail = 500, b.name != "set" // a SET has a short reply, so its senders only have to wait
 		run := func(t *testing.T, nodes ...*proc.Node) {
 			nodes[0].MustDo("SET", "{far}", value)
 			nodes[0].MustDo("RPUSH", "{far}list", value)

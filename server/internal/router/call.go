@@ -10,8 +10,8 @@ import (
 
 // A Call is one command or transaction of a client. It is sent as one request, or as one per slot if it is split.
 type Call struct {
-	// ShortReply may be set if the reply holds no stored data. Such a call can be sent without waiting in
-	// conn.BufferMemory.AwaitExchange.
+	// ShortReply may be set if the reply holds no stored data. If such a call is small, it is sent without
+	// waiting in conn.BufferMemory.AwaitExchange.
 	ShortReply bool
 
 	caller   Caller
@@ -99,6 +99,14 @@ func (c *Call) forgetReplies() {
 	for i := range c.requests {
 		c.requests[i].reply = nil
 	}
+}
+
+// argumentBytes returns the total size of the request's arguments.
+func (r *request) argumentBytes() (n int) {
+	for _, arg := range r.args {
+		n += len(arg)
+	}
+	return n
 }
 
 func (r *request) encode(w *resp.Writer) {

@@ -99,9 +99,10 @@ func (c *Client) start(ctx context.Context, requests []*request) {
 	}
 }
 
-// add appends a request to the next exchange of s, once the node has memory for the first replies.
+// add appends a request to the next exchange of s, once the node has memory for the first replies. Large requests
+// wait for a turn too, because encoding copies them, and other senders pause only while some client holds a turn.
 func (c *Client) add(s *stream, r *request) {
-	if c.memory.exchange == nil && (!r.call.ShortReply || c.memory.sent >= conn.LargeBuffer) {
+	if c.memory.exchange == nil && (!r.call.ShortReply || c.memory.sent+r.argumentBytes() >= conn.LargeBuffer) {
 		c.pause()
 		c.memory.exchange = c.router.Buffers.AwaitExchange(c.killed)
 	}
