@@ -145,6 +145,11 @@ func (r repetition) retains(t *testing.T, variants []wordEnd, calls int, limit i
 		if liveHeap()-before > limit { // a second collection empties the pools
 			exceeded = liveHeap()-before > limit
 		}
+		// During a blocking command the server reads ahead, so some calls may not have run yet.
+		for end := time.Now().Add(10 * time.Second); exceeded && calls == manyCalls && time.Now().Before(end); {
+			time.Sleep(10 * time.Millisecond)
+			exceeded = liveHeap()-before > limit
+		}
 	})
 	return exceeded
 }
