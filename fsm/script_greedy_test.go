@@ -52,8 +52,17 @@ func (r *rig) checkCharged(text string, args ...string) {
 	if !strings.HasPrefix(reply, "-ERR script ") {
 		r.t.Errorf("%.300s: got %.200q, want a limit", text, reply)
 	}
-	if perStep := took / time.Duration(limits.Steps); perStep > slack*10*time.Nanosecond && perStep > slack*usualStep(r.t) {
-		r.t.Errorf("%.300s: %v for each step", text, perStep)
+	// A virtual machine can charge a pause to the process, so a script fails only if it is slow three times.
+	for runs := 1; ; runs++ {
+		perStep := took / time.Duration(limits.Steps)
+		if perStep <= slack*10*time.Nanosecond || perStep <= slack*usualStep(r.t) {
+			break
+		}
+		if runs == 3 {
+			r.t.Errorf("%.300s: %v for each step", text, perStep)
+			break
+		}
+		_, took, _ = r.spend(text, args...)
 	}
 	if allocated > 12*limits.Memory+128*limits.Steps {
 		r.t.Errorf("%.300s: %d MB were allocated", text, allocated>>20)
