@@ -99,8 +99,9 @@ func (c *Client) start(ctx context.Context, requests []*request) {
 	}
 }
 
-// add appends a request to the next exchange of s, once the node has memory for the first replies. Large requests
-// wait for a turn too, because encoding copies them, and other senders pause only while some client holds a turn.
+// add appends a request to the next exchange of s, once the node has memory for the first replies. A large request
+// takes a turn even if its reply is short. Encoding copies the request, and the turn tells the node that this memory
+// will soon be free, so that it delays the input of other clients instead of disconnecting them.
 func (c *Client) add(s *stream, r *request) {
 	if c.memory.exchange == nil && (!r.call.ShortReply || c.memory.sent+r.argumentBytes() >= conn.LargeBuffer) {
 		c.pause()
