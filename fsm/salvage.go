@@ -14,12 +14,14 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// A Salvage replays a log on a state that has lost some values. Whatever a command may have written is lost too if the
-// command used a lost key, or if it may not have run originally. See "Lost keys" in cluster/offline/DESIGN.md.
+// A Salvage replays a log on a state that has lost some values. If a command uses a lost key, every key that the
+// command may have written is lost too. The same applies if it is unknown whether the command ran when the log was
+// first applied. See "Lost keys" in cluster/offline/DESIGN.md.
 type Salvage struct {
 	m      *Machine
 	losses *keyspace.Losses
-	// drift estimates by how much the keyspace may be smaller than it was originally. largest is the largest lost value.
+	// drift estimates how many bytes smaller the keyspace may be than it was originally. largest is the size of the
+	// largest lost value.
 	drift, largest int64
 	unverified     []uint64
 
@@ -64,7 +66,7 @@ func (s *Salvage) Apply(at Position, b *entry.Batch) {
 	s.spreadDoubt()
 	before := s.m.Bytes()
 	cut := s.m.Apply(at, b, nil)
-	s.loseVictims() // the entry may have replaced them, and then evicted them
+	s.loseVictims() // the entry may have overwritten an eviction candidate, and then evicted it
 	s.spreadDoubt()
 	if s.mayReachMemoryLimit(max(before, s.m.Bytes())) || s.mayReachStepLimit(cut) {
 		s.noteUnverified()
@@ -99,9 +101,9 @@ func (s *Salvage) beginProposal(p *entry.Proposal) *entry.Proposal {
 	return p
 }
 
-// traceCommand precedes a command, and returns a function to call after it.
+// traceCommand starts recording the keys that cmd uses. Call it before cmd runs, and call end afterwards.
 func (s *Salvage) traceCommand(db int, cmd *entry.Command) (end func()) {
-	if s.losses.Trace() != nil { // a prefix or an import step runs cmd
+	if s.losses.Trace() != nil { // cmd is nested in a prefix command or an import step, which is already traced
 		return func() { s.loseIfDependent(db, cmd, s.losses.Trace()) }
 	}
 	s.applier = s.m.applying
@@ -152,8 +154,10 @@ func (s *Salvage) loseIfDependent(db int, cmd *entry.Command, t *keyspace.Trace)
 	})
 }
 
-// spreadDoubt handles the entry's blocking commands on lost keys. They may have found data at any point of the entry,
-// and that decides whether the rest of their chain ran. The keys of these commands stay lost until the entry ends.
+// spreadDoubt marks as doubtful each proposal of the entry that blocks on a lost key, and the later proposals of its
+// chain. Originally, the blocking command may have found data at any point in the entry, or not at all, so it is
+// unknown whether the rest of the chain ran. The keys that doubtful proposals declare for writing are marked as lost,
+// and stay lost until the entry ends.
 func (s *Salvage) spreadDoubt() {
 	for again := true; again; {
 		again = false
@@ -217,14 +221,16 @@ func (s *Salvage) loseVictims() {
 	}
 }
 
-// mayReachMemoryLimit reports whether the entry may have refused commands with the original keyspace.
+// mayReachMemoryLimit reports whether commands of the entry may originally have been refused for lack of memory, when
+// the keyspace still held the lost values.
 func (s *Salvage) mayReachMemoryLimit(size int64) bool {
 	limits := &s.batch.Budget
 	hasCommands := slices.ContainsFunc(s.batch.Proposals, func(p entry.Proposal) bool { return !p.System })
 	return (hasCommands || s.applier != nil) && limits.MaxMemory != 0 && size+s.drift > limits.Threshold
 }
 
-// mayReachStepLimit reports whether the entry may have stopped at another command with the original values.
+// mayReachStepLimit reports whether the step budget may originally have stopped the entry at a different command than
+// in the replay, because reading the lost values cost steps.
 func (s *Salvage) mayReachStepLimit(cut entry.Cut) bool {
 	if s.dependent == 0 || s.batch.Budget.Steps == 0 || len(s.batch.Proposals) == 1 && len(s.batch.Proposals[0].Commands) == 1 {
 		return false

@@ -33,7 +33,7 @@ type waiter struct {
 	client       context.Context
 	bytes, final int64
 	since        time.Time
-	began        time.Time // like since, by LargeCommandMemory.now
+	began        time.Time // the start of the wait, like since, but on the LargeCommandMemory.now clock
 	firstSince   time.Time // when it became the first in the queue, or zero
 	granted      chan bool // receives the result
 }
@@ -198,8 +198,8 @@ func (r *LargeCommandMemory) breakDeadlockLocked(h *holders, settled bool) bool 
 	return true
 }
 
-// limitFor estimates what the limit would be if a client released the own bytes that it holds. The limit is a quarter
-// of the free memory, so those bytes have lowered it by own/4.
+// limitFor estimates what the limit would be if a client that holds own bytes released them. The limit is a quarter of
+// the free memory, so holding those bytes has lowered the limit by own/4.
 func (r *LargeCommandMemory) limitFor(own int64) int64 {
 	return max(r.limit, min(r.limit+own/4, r.high))
 }
@@ -216,8 +216,9 @@ func (r *LargeCommandMemory) refuseLocked(w *waiter, h *holders) {
 	r.answerLocked(w, false)
 }
 
-// updateHighLocked resets r.high, the highest recent limit, once the budget has been unused for settleTime. Waiters are
-// judged by r.high because during a burst the current limit dips by more than the reserved bytes account for.
+// updateHighLocked resets r.high, the highest recent limit, once the budget has been unused for settleTime. stepLocked
+// compares a waiter's need with r.high before refusing it, because during a burst the current limit drops by more than
+// the reserved bytes explain.
 func (r *LargeCommandMemory) updateHighLocked(now time.Time) {
 	if r.used == 0 && r.recentPeak(now) == 0 && now.Sub(r.highAt) > settleTime {
 		r.high, r.highAt = r.limit, now

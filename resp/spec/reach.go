@@ -6,25 +6,27 @@ type Reach uint8
 const (
 	// OneSlot is the slot of the command's keys. A command without keys runs in the group of the client's node.
 	OneSlot Reach = iota
-	// ManySlots is like OneSlot, but "cross-slot split" turns a call into one call per slot. The keys start at the first
-	// argument, and the replies of the calls are all OK, are integers to add, or are arrays with one element per key.
+	// ManySlots is like OneSlot, but "cross-slot split" turns a call into one call per slot. The keys must start at the
+	// first argument. The replies of the calls must be of one kind that can be merged: OK, integers to add, or arrays
+	// with one element per key.
 	ManySlots
-	// HomeGroup is the state that the home group keeps for all groups, such as functions. Apply depends on this value.
+	// HomeGroup is for a command that changes state that the home group keeps for all groups, such as functions. The
+	// state machine checks for HomeGroup, so giving a command this reach changes how its log entries are applied.
 	HomeGroup
 	// AllGroups is for a read that finds its keys by their contents. The client's node merges the results of all groups.
 	AllGroups
 	// Indexes is for the reads of the search module, which asks the other groups itself if it needs them.
 	Indexes
 
-	// The following values concern all keys of a database. A cluster client sends such a command to each group.
-	// For a client that does not know the cluster protocol, its node does that. The values differ in how the
-	// replies are combined.
+	// The following values concern all keys of a database. A cluster client sends such a command to each group. If the
+	// client does not know the cluster protocol, the client's node sends the command to each group instead. The values
+	// differ in how the replies are combined.
 
 	ListsKeys   // the arrays are concatenated
 	ScansKeys   // the cursor selects the group
 	CountsKeys  // the integers are added
 	SamplesKeys // one reply is chosen
-	FlushesKeys // all groups must succeed. Apply depends on this value.
+	FlushesKeys // all groups must succeed; the state machine also recognizes a flush by this reach (see IsFlush)
 )
 
 // IsKeyspace reports whether r concerns all keys of a database.
@@ -33,7 +35,7 @@ func (r Reach) IsKeyspace() bool { return r >= ListsKeys }
 // SpansGroups reports whether r concerns more than the slots of a command's keys.
 func (r Reach) SpansGroups() bool { return r > ManySlots }
 
-// DeriveReach sets the reach of a search command without keys, which follows from its Kind.
+// DeriveReach sets the reach of a search command without keys: HomeGroup for a write, and Indexes otherwise.
 func (c *Command) DeriveReach() {
 	switch {
 	case c.DefinesIndex():

@@ -79,8 +79,9 @@ func corrupt(x *exchange) bool {
 	return x.theirs[0] != '-' && bytes.HasPrefix(x.ours, []byte("-INVALIDOBJ"))
 }
 
-// offersLong reports whether a command names a member that is too long for a listpack, and may either not add that
-// member, or first add a score of -0. Both show that Valkey converts the set earlier than Redis.
+// offersLong reports whether a command may reveal that Valkey converts a sorted set from a listpack earlier than Redis.
+// Such a command is a ZADD or GEOADD with a member that is too long for a listpack. It also has either XX, so that the
+// long member may not be added, or a score of -0, which may be added before the long member.
 func offersLong(args [][]byte) bool {
 	return (has(args[:1], "ZADD") || has(args[:1], "GEOADD")) && hasAny(args, "XX", "-0") &&
 		slices.ContainsFunc(args, func(a []byte) bool { return len(a) > 64 })

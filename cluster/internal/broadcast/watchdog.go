@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// minSilence is the lower bound of a watchdog's timeout. It exceeds maxGrace, for which a leader may
-	// stop reading while it waits for another follower.
+	// minSilence is the lower bound of a watchdog's timeout. It must exceed maxGrace, because a healthy leader may stop
+	// reading for that long while it waits for another follower.
 	minSilence = maxGrace * 3 / 2
 	// watchdogInterval is how often a watchdog checks its feed.
 	watchdogInterval = 100 * time.Millisecond

@@ -14,7 +14,7 @@ import (
 // This file reserves the memory of a Client's replies.
 
 // If the heap has no space for a reply, a batch waits up to heapTimeout. It waits only if other clients hold memory
-// that they may free, or if the reply is that of a write.
+// that they may free, or if the reply belongs to a write command.
 const heapTimeout, heapPollInterval = 5 * time.Second, 100 * time.Millisecond
 
 // replyMemory is what a Client's calls have reserved besides the inbox.
@@ -25,7 +25,7 @@ type replyMemory struct {
 	sent     int        // the size of the encoded requests of the exchange
 	received int        // the total size of the replies
 	charged  bool       // the replies are large, and count among the client's buffers
-	writes   bool       // the reply in progress is that of a write
+	writes   bool       // the reply in progress belongs to a write command
 	deadline time.Time  // see heapTimeout; zero until the first wait
 }
 
@@ -89,8 +89,8 @@ func (c *Client) reserveCopy(n int) bool {
 	return ok
 }
 
-// chargeReplies sets the client's charge to the replies that it holds, plus those that may have arrived in the tunnels,
-// plus n bytes.
+// chargeReplies updates the buffer memory that is charged to the client. The charge covers the replies and encoded
+// requests that the client holds, a full tunnel buffer for each busy stream, and n more bytes.
 func (c *Client) chargeReplies(n int) {
 	for _, s := range c.streams {
 		if s.busy() {
@@ -101,7 +101,8 @@ func (c *Client) chargeReplies(n int) {
 	c.charge(c.inbox.size() + c.memory.copies + c.memory.sent + n)
 }
 
-// Release frees the replies that Reply has returned. Call it before waiting for the client to accept them.
+// Release frees the replies that Reply has returned. Call it after copying them to the output buffer, and before
+// waiting for the client to read that output.
 func (c *Client) Release() {
 	m := &c.memory
 	if m.copies = 0; c.unread == 0 {
@@ -111,7 +112,8 @@ func (c *Client) Release() {
 	c.pause()
 }
 
-// pause updates the client's charge and ends its turn to receive, before a wait.
+// pause must be called before a wait. It updates the memory charged to the client, and ends the client's turn to
+// receive replies (see conn.Turn), so that other clients can proceed.
 func (c *Client) pause() {
 	if c.memory.charged {
 		c.chargeReplies(0)

@@ -20,7 +20,7 @@ import (
 
 // CollectionsScale sets the sizes of the part "collections", and selects its rows.
 type CollectionsScale struct {
-	Memory int64         // the limit of each server
+	Memory int64         // the memory limit of each server
 	Data   int64         // size of all keys of one shape
 	Turn   time.Duration // duration of one load
 	Shapes []string      // such as "zset-500k"; defaultCollections if empty
@@ -32,11 +32,12 @@ var defaultCollections = []string{"hash-10k", "hash-500k", "zset-10k", "zset-500
 const (
 	// memberSize is the size of a field with its value, or of a member with its score.
 	memberSize = 100
-	// fieldUsage and scoredUsage are what MEMORY USAGE counts for one such member of a hash and of a sorted set.
+	// fieldUsage and scoredUsage are the bytes that MEMORY USAGE counts for a member of memberSize bytes, in a hash and
+	// in a sorted set respectively.
 	fieldUsage, scoredUsage = 129, 249
 	// workingSetShare is the size of a working set, relative to the memory limit.
 	workingSetShare = 0.1
-	// minWorkingSetRatio is the goal for a working set, relative to a node without tiering.
+	// minWorkingSetRatio is the throughput goal for a working set, relative to a node without tiering.
 	minWorkingSetRatio = 0.9
 )
 
@@ -52,7 +53,7 @@ type memberLoad struct {
 // memberLoads lists the loads in execution order. The working sets come first, while all their keys are still cold.
 var memberLoads = []memberLoad{{"fit-read", false, true}, {"fit-write", true, true}, {"read", false, false}, {"write", true, false}}
 
-// versus returns the system that the load's goal refers to.
+// versus returns the baseline system that RaftKV's throughput is compared with under this load.
 func (l memberLoad) versus() string {
 	if l.fits {
 		return Untiered

@@ -5,16 +5,18 @@ import (
 	"slices"
 )
 
-// A derivation stands for the bytes of a page until they are written. It is immutable.
+// A derivation describes how to compute the bytes of a page that is not on disk yet: by applying edit to the bytes of
+// source. It is immutable.
 type derivation struct {
 	source *Page
 	edit   func(part []byte) []byte
-	ref    Ref // names the page in the cache, and is in no file
+	ref    Ref // the page's cache key; it does not point into any file
 }
 
-// Derive returns a page of the given size whose bytes are the result of edit for those of p. It reads nothing, so a write
-// can change any number of pages in little time, and leave the work to WriteDerived. edit must return new memory, and be
-// safe for concurrent use. Derive returns nil if p itself still awaits WriteDerived.
+// Derive returns a new page of the given size. Its contents are the result of applying edit to the bytes of p. Derive
+// does not read p, so a write command can change any number of pages quickly; WriteDerived does the disk I/O later.
+// edit must return newly allocated memory and be safe for concurrent use. Derive returns nil if p is itself a derived
+// page that WriteDerived has not written yet.
 func (p *Page) Derive(size int, edit func(part []byte) []byte) *Page {
 	set := &p.store.pages
 	set.mu.Lock()
@@ -54,8 +56,8 @@ func (d *derivation) load(form Form, keep bool, decode Decoder) (*item, error) {
 	return it, nil
 }
 
-// WriteDerived writes a batch of the pages from Derive, which frees their sources. It reports whether there were any.
-// Calls must not overlap with each other, or with Unused.
+// WriteDerived writes a batch of the pages that Derive has returned. A written page no longer needs its source page.
+// WriteDerived reports whether it wrote any page. Calls must not overlap with each other, or with Unused.
 func (s *Store) WriteDerived() (wrote bool, err error) {
 	set := &s.pages
 	set.mu.RLock()
