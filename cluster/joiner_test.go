@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/transport"
 )
 
 // wantFatal waits for the error that should end the process.
@@ -69,6 +70,33 @@ func testJoinKeepsRetrying(t *testing.T) {
 	}
 	a.run(t, "n1")
 	eventually(t, "it joins once the seed is there", func() bool { return len(a.state.OtherVoters()) == 1 })
+}
+
+// The node learns an address from a member's call or from an invitation. That member then loses its data.
+func TestJoinThroughMemberThatWasWiped(t *testing.T) {
+	learn := map[string]func(t *testing.T, node *testNode, addr string){
+		"called": func(_ *testing.T, node *testNode, addr string) {
+			node.lifecycle.Claimed(transport.Peer{ID: "n1", Cluster: "old", Addr: addr})
+		},
+		"invited": func(t *testing.T, node *testNode, addr string) {
+			_, err := node.lifecycle.AcceptInvitation(membership.Invitation{Cluster: "old", Inviter: "n3", ID: "n2", Seeds: []string{addr}})
+			must(t, err)
+		},
+	}
+	for name, learn := range learn {
+		t.Run(name, simulated(func(t *testing.T) {
+			wiped, node := newNode(t, "n1"), newNode(t, "n2")
+			wiped.run(t, "n1")
+			node.run(t, "n2")
+			learn(t, node, wiped.addr)
+			if reasons, final := node.joiner.TrySeeds(node.state.Identity()); reasons == "" || final != nil {
+				t.Errorf("got the reasons %q and the final error %v, want a refusal that the node survives", reasons, final)
+			}
+			if got := wiped.state.Identity().State; got != datadir.Uninitialized {
+				t.Errorf("the wiped node's state is %s: it has bootstrapped a second cluster", got)
+			}
+		}))
+	}
 }
 
 func TestBadNodeIDIsNotDialled(t *testing.T) { simulate(t, testBadNodeIDIsNotDialled) }

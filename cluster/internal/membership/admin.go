@@ -88,6 +88,10 @@ func (m *Admin) HandleJoin(ctx context.Context, r api.JoinRequest) error {
 	if id := m.State.Identity(); id.State == datadir.Uninitialized && m.Lifecycle.shouldJoin(id) && !m.Lifecycle.mayBootstrapWith(r.ID) {
 		return &api.RefusedError{Reason: m.State.ID + " is itself waiting to join a cluster", Learner: m.Lifecycle.Learner}
 	}
+	// The member that called the node has lost its data since. To admit the node would bootstrap a second cluster.
+	if r.Claimed && m.State.Identity().State == datadir.Uninitialized {
+		return api.Refusef("%s has no data, so it is not a member of the cluster that has called %s", m.State.ID, r.ID)
+	}
 	if m.awaitsAsLearner(r.ID) { // the inviter has missed the acceptance, and must not count this node toward expect=N
 		return &api.RefusedError{Reason: m.State.ID + " is itself waiting to join a cluster", Learner: true}
 	}

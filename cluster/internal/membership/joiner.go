@@ -128,7 +128,10 @@ func (j *Joiner) TrySeeds(id datadir.Identity) (reasons string, final error) {
 				found.learners = append(found.learners, peer.ID)
 			}
 			all = append(all, describeFailure(s.dialAddr(ip), err))
-			final = cmp.Or(finalRefusal(id, s.dialAddr(ip), err), final)
+			// A node that the invitation names may have left the cluster since, and then cannot refuse on its behalf.
+			if left := id.State == datadir.Joiner && j.learned(id, s.name) && peer.Cluster != id.Cluster; !left {
+				final = cmp.Or(finalRefusal(id, s.dialAddr(ip), err), final)
+			}
 		}
 		found.add(s, answers)
 	}
@@ -144,6 +147,11 @@ func (j *Joiner) TrySeeds(id datadir.Identity) (reasons string, final error) {
 		all = append(all, reason)
 	}
 	return strings.Join(all, "; "), final
+}
+
+// learned reports whether this node knows addr only from an invitation or a member's call, and not from its join list.
+func (j *Joiner) learned(id datadir.Identity, addr string) bool {
+	return slices.Contains(id.Seeds, addr) && !slices.Contains(j.JoinAddrs, addr)
 }
 
 // finalRefusal returns a fatal error if err is a permanent refusal, and nil otherwise.
@@ -165,7 +173,7 @@ func (j *Joiner) requestJoin(id datadir.Identity, addr string) (peer transport.P
 	defer cancel()
 	_, err = TopicJoin.Call(ctx, rpc.ByAddrInto(j.Trans, &peer), addr, api.JoinRequest{
 		ID: j.State.ID, Raft: j.Trans.Addr(), Learner: id.Learner || j.Lifecycle.Learner, Token: j.JoinToken,
-		Claimed: id.State == datadir.Uninitialized && slices.Contains(id.Seeds, addr) && !slices.Contains(j.JoinAddrs, addr),
+		Claimed: id.State == datadir.Uninitialized && j.learned(id, addr),
 	})
 	return peer, err
 }
