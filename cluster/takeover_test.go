@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/takeover"
 	"github.com/raftkv/raftkv/tests/support/memnet"
@@ -191,5 +193,33 @@ func testTakeoverFromLeaderWithShortTerms(t *testing.T) {
 				node.trans.CampaignNext(ctx)
 			}
 		})
+	})
+}
+
+// The leader's Raft loop is stuck in a read of the log, so it cannot step down. The voter with the shorter log keeps
+// following its heartbeats. The other voter is already in a later term, so it refuses to take over from that leader.
+func TestTakeoverFromLeaderWithStuckLoop(t *testing.T) {
+	simulate(t, testTakeoverFromLeaderWithStuckLoop)
+}
+func testTakeoverFromLeaderWithStuckLoop(t *testing.T) {
+	s := newSimulation(t, 1, 3)
+	stuck, ahead, behind := s.outsiders[0], s.core[0], fault{s, "cut", s.core[1]}
+	must(t, s.nodes[0].running().Transfer(background(t), ahead.id))
+	ahead.disk.inject(diskFault{stores: logStore, latency: 100 * ms})
+	time.Sleep(time.Second)
+	behind.impair(behind.others(), both, memnet.Impairment{Cut: true})
+	time.Sleep(300 * ms)
+
+	// A new leader's loop reads the entries of the previous term when they commit.
+	stuck.running().trans.CampaignNext(background(t))
+	for stuck.running().state.Raft.Load().State() != raft.Leader {
+		time.Sleep(ms)
+	}
+	time.Sleep(10 * ms) // its first entry is sent, but not yet stored
+	stuck.disk.inject(diskFault{stores: logReads, hung: true})
+	s.heal(func(*effect) bool { return true })
+	s.runPermanentFaults(func() {
+		time.Sleep(400 * ms)
+		ahead.running().trans.Resign(background(t), s.term()+1) // as after a lost election
 	})
 }

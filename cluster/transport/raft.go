@@ -58,6 +58,8 @@ type raftTransport struct {
 	done    chan struct{} // closed by Close
 	once    sync.Once
 
+	resigned atomic.Uint64 // the term of the latest call of Resign; 0 if none
+
 	dialCtx     context.Context // canceled by Close
 	cancelDials context.CancelFunc
 
@@ -204,7 +206,7 @@ func (r *raftTransport) prepare(req *raft.AppendEntriesRequest) {
 
 // mayContinue reports whether further parts of a request of the given term may be sent.
 func (r *raftTransport) mayContinue(id string, term uint64) bool {
-	return !r.t.muted.Load() && (r.t.cfg.Replicates == nil || r.t.cfg.Replicates(id, term))
+	return !r.t.muted.Load() && !r.isDeposed(id, term)
 }
 
 // nextPart returns a request for as many of req.Entries[from:] as fit in appendBytes, or req

@@ -102,7 +102,7 @@ func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 	return req.PrevLogEntry == 0 && req.PrevLogTerm == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0
 }
 
-// isDeposed reports whether this node is known to have stopped replicating to peer id in term.
+// isDeposed reports whether this node has resigned in term, or is known to have stopped replicating to peer id in it.
 func (r *raftTransport) isDeposed(id string, term uint64) bool {
-	return r.t.cfg.Replicates != nil && !r.t.cfg.Replicates(id, term)
+	return term != 0 && r.resigned.Load() == term || r.t.cfg.Replicates != nil && !r.t.cfg.Replicates(id, term)
 }

@@ -44,13 +44,19 @@ func (t *Transport) CampaignNext(ctx context.Context) bool {
 // Resign makes this node a follower if it leads or campaigns in the given term. hashicorp/raft has no call for that, but
 // steps down for any AppendEntries request of its own term. Resign also ends any snapshot transfer, whose receiver
 // could not vote.
+//
+// The main loop may be stuck, for example in a read of the log, while other goroutines keep sending heartbeats. The
+// heartbeats of this term therefore stop at once, so that the followers can elect a leader in any case.
 func (t *Transport) Resign(ctx context.Context, term uint64) {
 	req := noOp()
 	req.Term = term
 	r := t.currentRaft()
-	if r == nil || !r.inbox.injectWhenIdle(ctx, req, func() bool { return true }) {
+	if r == nil {
 		return
 	}
-	r.inbox.awaitIdle()
+	r.resigned.Store(term)
+	if r.inbox.injectWhenIdle(ctx, req, func() bool { return true }) {
+		r.inbox.awaitIdle()
+	}
 	t.links.closeIf(func(l *link) bool { return l.stream == streamRaft && l.dialed != "" })
 }

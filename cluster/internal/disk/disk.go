@@ -68,6 +68,7 @@ type Disk struct {
 	truncated   atomic.Bool  // the tail was truncated and nothing has been appended since
 
 	pending atomic.Pointer[pendingAppend] // the overlapped append in flight, or nil
+	reads   logReads
 
 	rejected atomic.Pointer[rejection] // nil if the last append succeeded
 	// snapshotRejected is set when the leader's snapshot finds no space, until a snapshot or an entry is stored.
@@ -176,7 +177,10 @@ func (g *guardedLog) GetLog(index uint64, log *raft.Log) error {
 	if g.d.getPending(index, log) {
 		return nil
 	}
+	start := g.d.cfg.Now()
+	g.d.reads.begin(start)
 	err := g.LogStore.GetLog(index, log)
+	g.d.reads.end(start)
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
 		return g.d.fatal(fmt.Errorf("cannot read the Raft log: %w", err))
 	}

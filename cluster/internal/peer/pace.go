@@ -28,7 +28,8 @@ const (
 type Pace struct {
 	Applied uint64        `json:",omitempty"` // the applied index
 	Waiting time.Duration `json:",omitempty"` // how long committed entries have been waiting
-	// Reading is how long a read of a cold value has been waiting for the disk. Clients read such values outside the applier.
+	// Reading is how long a read of the log or of a cold value has been waiting for the disk. Raft and clients make such
+	// reads outside the applier.
 	Reading time.Duration `json:",omitempty"`
 	// LongWait is the latest wait of minLongWait or more, which ended when LongIndex was applied.
 	LongWait  time.Duration `json:",omitempty"`
@@ -122,13 +123,13 @@ func (p *Monitor) setOvertaken(overtaken, stuck bool) {
 // Pace returns this node's own pace.
 func (p *Monitor) Pace() Pace {
 	own := p.pace.at(p.State.Applied.Index.Load(), p.Disk.Now())
-	own.Reading = p.ColdReadWait()
+	own.Reading = max(p.ColdReadWait(), p.Disk.LogReadWait())
 	shorter, longer := p.Disk.LastWrites()
 	own.MinDelay, own.MaxDelay = max(own.MinDelay, shorter), max(own.MaxDelay, longer)
 	return own
 }
 
-// HungRead returns Pace.Reading if Pace.ReadHangs holds, and otherwise 0.
+// HungRead returns how long a read of a cold value has been waiting if that counts as a hang, and otherwise 0.
 func (p *Monitor) HungRead() time.Duration {
 	if own := (Pace{Reading: p.ColdReadWait()}); own.ReadHangs() {
 		return own.Reading

@@ -125,7 +125,8 @@ func (s *Surveyor) poll(ctx context.Context, id string) (Report, bool) {
 	return Report{Progress: &p, Settled: true}, err == nil
 }
 
-// Survey returns a view in which the voters have probed each other. It waits long enough to judge even the longest link.
+// Survey asks the voters to probe each other, and returns the results. If a probe timed out on a link whose round trip
+// needs much more time, it probes again with a longer timeout.
 func (s *Surveyor) Survey(ctx context.Context) ranking.View {
 	reports, limit := s.probe(ctx, s.State.Voters(), smallProbe, s.Peers.Farthest())
 	var longest time.Duration // the longest round trip among the links whose probes were cut off
