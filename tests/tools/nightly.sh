@@ -49,7 +49,8 @@ run() {
 	others) go_test $(unassigned) ;;
 	harness) (cd tests/harness && go_test ./...) ;;
 	stores)
-		(export RAFTKV_TEST_LOG_STORE=bolt && go_test ./cluster ./tests/cluster) &&
+		# The parts units and cluster run these tests at full size, so the other log format gets the smaller size.
+		(export RAFTKV_TEST_LOG_STORE=bolt && go_test -tags integration ./cluster ./tests/cluster) &&
 			(export RAFTKV_TEST_IO_URING=no && go_test ./tests/disk)
 		;;
 	race) "$MAKE" --no-print-directory race RACE_SKIP="$CRASH_MATRICES" && sh tests/tools/fuzz.sh "${FUZZTIME:-5s}" ;;
