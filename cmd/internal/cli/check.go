@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/offline"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 )
@@ -41,6 +42,14 @@ func runCheck(args []string, env environment) error {
 	return err
 }
 
+// stateMeanings explains the stored names of a data directory's states, which scripts may rely on.
+var stateMeanings = map[string]string{
+	datadir.Uninitialized: "(the node has no data yet)",
+	datadir.Bootstrapper:  "(the node has created its cluster)",
+	datadir.Joiner:        "(the node is joining a cluster, or has joined one)",
+	datadir.Left:          "(the node was removed from its cluster, or is retired)",
+}
+
 func printReport(out io.Writer, r *offline.Report) error {
 	var b strings.Builder
 	row := func(name, format string, args ...any) {
@@ -48,7 +57,7 @@ func printReport(out io.Writer, r *offline.Report) error {
 	}
 	row("data dir", "%s", r.DataDir)
 	row("node", "%s", r.NodeID)
-	row("state", "%s", r.State)
+	row("state", "%s", strings.TrimSpace(r.State+" "+stateMeanings[r.State]))
 	row("cluster", "%s", r.ClusterID)
 	row("term", "%d, last vote: %s in term %d", r.Term, orNone(r.Vote.Candidate), r.Vote.Term)
 	row("log", "%s: %d entries are valid, from (term %d, index %d) to (term %d, index %d), %d bytes",
