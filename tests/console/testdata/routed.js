@@ -29,11 +29,13 @@ browse(settings.url, async (tools) => {
     await countPrefix('{');
     await confirmDeletion(2);
     await see('Done: 2 of 2 keys deleted.');
-    await page.keyboard.press('Escape');
   });
 
-  await step('the list of clients names its group', async () => {
-    await go('#/clients');
+  await step('the list of clients names its group, and the end of an earlier action does not leave it', async () => {
+    await page.evaluate(() => { // the dialog closes before the console learns of the new address
+      location.hash = '#/clients';
+      document.querySelector('dialog').dispatchEvent(new Event('close'));
+    });
     await see('Showing group home');
   });
 });

@@ -171,3 +171,12 @@ export async function copy(text) {
  * @type {(db: number, key: string) => string}
  */
 export const keyLink = (db, key) => `#/keys?${new URLSearchParams({ db: String(db), key: escape(key) })}`;
+
+/**
+ * selectKey selects a key in the key browser, or none. An action may end after the user has left that view, and then
+ * selectKey does nothing.
+ * @type {(db: number, key?: string) => void}
+ */
+export function selectKey(db, key) {
+  if (/^#\/keys(\?|$)/.test(location.hash)) location.hash = key === undefined ? `#/keys?db=${db}` : keyLink(db, key);
+}

@@ -7,7 +7,7 @@ import { fill, h } from '../dom.js';
 import * as format from '../format.js';
 import { icon } from '../icons.js';
 import { typeLabel } from '../types.js';
-import { badge, button, bytesText, copy, empty, failure, iconButton, keyLink, loading, toast } from '../ui.js';
+import { badge, button, bytesText, copy, empty, failure, iconButton, loading, selectKey, toast } from '../ui.js';
 import { collections, collectionValue } from './collections.js';
 import { documentType, documentValue } from './document.js';
 import { seriesType, seriesValue } from './series.js';
@@ -52,7 +52,7 @@ export function keyDetail({ db, key, onListChange }) {
     await change([['DEL', key]], { db });
     toast('Key deleted');
     onListChange();
-    location.hash = `#/keys?db=${db}`;
+    selectKey(db);
   }
 
   function rename() {
@@ -61,7 +61,7 @@ export function keyDetail({ db, key, onListChange }) {
       const renamed = unescape(name.value);
       if (!await change([['RENAMENX', key, renamed]], { db, confirmed: true })) throw new Error('A key with this name exists.');
       onListChange();
-      location.hash = keyLink(db, renamed);
+      selectKey(db, renamed);
     };
     return form({ title: 'Rename key', action: 'Rename', submit }, field('New name', name, 'Write other bytes as \\xNN, and a backslash as \\\\.'));
   }

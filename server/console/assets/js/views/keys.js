@@ -7,7 +7,7 @@ import { fill, h } from '../dom.js';
 import * as format from '../format.js';
 import { icon } from '../icons.js';
 import { typeLabel, typeNames } from '../types.js';
-import { button, bytesText, empty, failure, iconButton, keyLink, loading, page, toast } from '../ui.js';
+import { button, bytesText, empty, failure, iconButton, keyLink, loading, page, selectKey, toast } from '../ui.js';
 import { collections } from './collections.js';
 import { databaseSelect, queriedDatabase } from './databases.js';
 import { documentType, jsonField } from './document.js';
@@ -84,7 +84,7 @@ export function keys(context) {
     const [, prefix = ''] = unescape(pattern.value).match(/^([^*?[\\]*)\*$/) ?? [];
     if (!await deleteByPrefix(context, state.db, prefix)) return;
     search();
-    location.hash = `#/keys?db=${state.db}`;
+    selectKey(state.db);
   };
   const actions = [database.el, iconButton('refresh', 'Refresh the list', () => list.reload()),
     button('Delete by prefix', purge, { icon: 'trash' }), button('New key', create, { icon: 'plus', kind: 'primary' })];
@@ -152,7 +152,7 @@ async function createKey(db) {
     const exists = optional((await pipeline([['EXISTS', key]], { db }))[0]);
     if (exists || await change(commands(key), { db }) === null) throw new Error('A key with this name exists.');
     toast('Key created');
-    location.hash = keyLink(db, key);
+    selectKey(db, key);
   };
   return form({ title: 'New key', action: 'Create', submit }, field('Name', name), field('Type', type), fields);
 }
