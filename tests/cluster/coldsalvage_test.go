@@ -63,12 +63,13 @@ func TestRecoverSavesTheKeysBesideDamagedOnes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			var keyFlags []string
+			var keyFlags, nodeFlags []string
 			if tt.encrypted {
 				keyFlags = []string{"--encryption-key-file", filepath.Join(t.TempDir(), "key")}
 				runCLI(t, proc.Build(t), "keygen", keyFlags[1])
+				nodeFlags = append([]string{"--log-store", "segments"}, keyFlags...) // the bolt log cannot be encrypted
 			}
-			n := proc.NewNode(t, "node1", keyFlags...).Start(everythingCold...).WaitReady(proc.Timeout)
+			n := proc.NewNode(t, "node1", nodeFlags...).Start(everythingCold...).WaitReady(proc.Timeout)
 			keys.write(t, n)
 			file := keys.snapshot(t, n)[0]
 			n.MustDo("SET", "logged", "after the snapshot")
