@@ -7,7 +7,7 @@ set -eu
 cd "$(dirname "$0")/../.."
 
 # The workflow's matrix lists the same parts, which tests/arch checks.
-parts="fsm units cluster disk memory tiering sharding programs others harness stores race"
+parts="fsm units cluster disk memory tiering sharding programs compat others harness stores race"
 
 # directories PART prints the directories below tests that a part takes. The part others takes all that remain.
 directories() {
@@ -17,6 +17,7 @@ directories() {
 	memory) echo memory limits ;;
 	sharding) echo sharding imports ;;
 	programs) echo programs packaging ;;
+	compat) echo compat ;;
 	esac
 }
 
