@@ -27,7 +27,7 @@ type condition struct {
 
 var (
 	plain     = condition{name: "plain"}
-	fullCache = condition{name: "full cache", enter: fillCache, work: "SELECT 0; SET {w}new# v EX 50000", linear: "keys setbit setrange bitfield"}
+	fullCache = condition{name: "full cache", enter: fillCache, work: "SELECT 0; SET {w}new# v EX 50000", linear: "keys setbit setrange bitfield ts.alter"}
 
 	conditions = []condition{
 		plain, fullCache,
