@@ -19,8 +19,6 @@ func (l *local) commitWithFaults(ctx context.Context, step shard.Step) error {
 		step.Stamp.Fence = 0
 	case faults.On(faults.NoClockOffset) && step.Op == shard.Expect:
 		step.Stamp.Now, _ = l.Replica.Clocks()
-	case faults.On(faults.NoClockOffset) && step.Op == shard.Take:
-		step.Stamp.Now = 0 // or a target whose log time is behind would never take the slots
 	}
 	if err := l.Replica.Propose(ctx, step.Command()); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
@@ -189,6 +190,9 @@ func volatileBytes(m *fsm.Machine) (bytes int64) {
 
 // awaitClocks waits until a Take step would not fail with shard.ErrEarly.
 func (t *target) awaitClocks(ctx context.Context, step *shard.Step) {
+	if faults.On(faults.NoClockOffset) {
+		step.Stamp.Now = 0 // or a target whose log time is behind would never take the slots
+	}
 	if in := t.state().In; in != nil && in.ID == step.Move.ID {
 		now, wall := t.Replica.Clocks()
 		if behind := max(step.Stamp.Now+in.Offset-now, step.Stamp.Wall-wall); behind > 0 {
