@@ -7,7 +7,7 @@ set -eu
 cd "$(dirname "$0")/../.."
 
 # The workflow's matrix lists the same parts, which tests/arch checks.
-parts="fsm units cluster disk memory tiering sharding programs compat others harness stores race"
+parts="fsm units cluster disk memory tiering sharding programs compat others chaos harness stores race"
 
 # directories PART prints the directories below tests that a part takes. The part others takes all that remain.
 directories() {
@@ -48,7 +48,8 @@ run() {
 	memory) go_test -skip "$(tiering_tests)" $(packages memory) ;;
 	tiering) go_test -run "$(tiering_tests)" ./tests/memory ;;
 	others) go_test $(unassigned) ;;
-	harness) (cd tests/harness && go_test ./...) ;;
+	chaos) (cd tests/harness && go_test ./chaos/...) ;;
+	harness) (cd tests/harness && go_test $("${GO:-go}" list -e -tags integration,nightly ./... | grep -v /chaos)) ;;
 	stores)
 		# The parts units and cluster run these tests at full size, so the other log format gets the smaller size.
 		(export RAFTKV_TEST_LOG_STORE=bolt && go_test -tags integration ./cluster ./tests/cluster) &&
