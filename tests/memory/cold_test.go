@@ -124,7 +124,9 @@ func TestWritesToIndexedColdHashes(t *testing.T) {
 	g.wantMatches("@a:{x}", keys)
 	g.check("HDEL", g.send(g.client.Pipeline(), 10, keys, "HDEL doc:# a"))
 	g.wantMatches("@a:{x}", 10)
-	g.check("HDEL in MULTI", g.send(g.client.TxPipeline(), 20, keys, "HDEL doc:# b"))
+	// The node may still be short of memory after the previous step, and then refuses to queue the commands.
+	proc.Eventually(t, longTimeout, "the transaction", func() error { return g.send(g.client.TxPipeline(), 20, keys, "HDEL doc:# b") })
+	g.check("HDEL in MULTI", nil)
 	g.restart()
 	g.wantMatches("@b:{x}", 20)
 	g.check("restart", nil)
