@@ -211,8 +211,13 @@ func testTakeoverFromLeaderWithStuckLoop(t *testing.T) {
 	time.Sleep(300 * ms)
 
 	// A new leader's loop reads the entries of the previous term when they commit.
-	stuck.running().trans.CampaignNext(background(t))
-	for stuck.running().state.Raft.Load().State() != raft.Leader {
+	for waited := time.Duration(0); stuck.running().state.Raft.Load().State() != raft.Leader; waited += ms {
+		if waited == maxOutage {
+			t.Fatalf("%s does not win an election", stuck)
+		}
+		if waited%time.Second == 0 {
+			stuck.running().trans.CampaignNext(background(t))
+		}
 		time.Sleep(ms)
 	}
 	time.Sleep(10 * ms) // its first entry is sent, but not yet stored
