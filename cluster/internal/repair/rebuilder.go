@@ -124,7 +124,7 @@ func (r *Rebuilder) RestoreLostKeys() {
 	if r.State.Changed.Until(ctx, func() bool { return r.State.Raft.Load() != nil }) != nil {
 		return
 	}
-	for r.Divergence.LacksKeys() && r.Divergence.ForkIndex() == 0 && backoff.Wait(ctx) {
+	for backoff.Wait(ctx) && r.Divergence.LacksKeys() && r.Divergence.ForkIndex() == 0 { // the keys may return during the wait
 		if err := r.Rebuild(ctx, ""); err != nil && ctx.Err() == nil {
 			r.Log.Warn("cannot rebuild this node yet; retrying", "error", err)
 		}
