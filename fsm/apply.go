@@ -152,6 +152,7 @@ func (a *applier) begin(before *published) {
 	a.budget = budget.New(a.batch, m.keys, a.now, !a.victims.Empty())
 	a.unit.Overdrawn = a.batch.Overdrawn()
 	m.once.BeginEntry()
+	m.memory.BeginEntry()
 	m.memory.Limit, m.applying = a, a
 	m.load.nextCheck = min(m.load.nextCheck, m.keys.Bytes()+growthStep)
 	m.checkGrowth()
@@ -316,8 +317,21 @@ func (a *applier) runAdmitted(i int, p *entry.Proposal, j int, w *resp.Writer) (
 			return false
 		}
 	}
+	mark := w.Mark()
 	empty, _ = a.runCommand(db, cmd, w, hint) // the reply has the error
+	if !a.m.memory.KeepReply(w.Mark() - mark) {
+		dropReply(cmd, w, mark)
+	}
 	return empty
+}
+
+// dropReply replaces the reply to cmd, which begins at mark, with an error.
+func dropReply(cmd *entry.Command, w *resp.Writer, mark int) {
+	if w.Refuse(); cmd.Read {
+		dispatch.WriteError(w, mark, resp.ErrWorkingMemory)
+	} else {
+		dispatch.WriteError(w, mark, resp.ErrReplyDropped)
+	}
 }
 
 // prefetchHint returns the prefetch slot of command j of proposal i, or -1.

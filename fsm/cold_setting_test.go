@@ -46,6 +46,7 @@ type smallHeap int64
 
 func (h smallHeap) Claim(n int64) bool { return n <= int64(h) }
 func (smallHeap) Unclaim(int64)        {}
+func (smallHeap) Overdraws(int64) bool { return false }
 func (smallHeap) Pace()                {}
 
 func TestCommandsThatUseOneValueAtATime(t *testing.T) {

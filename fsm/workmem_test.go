@@ -23,7 +23,8 @@ func (h *fixedHeap) Claim(n int64) bool {
 	return true
 }
 
-func (h *fixedHeap) Unclaim(n int64) { h.claimed -= n }
+func (h *fixedHeap) Unclaim(n int64)      { h.claimed -= n }
+func (h *fixedHeap) Overdraws(int64) bool { return false }
 
 // withLargeValues adds a value of about 2 MB of each type.
 func withLargeValues(r *rig) *rig {

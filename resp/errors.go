@@ -65,6 +65,8 @@ const (
 	// ErrUnknown means the command may or may not take effect. Clients do not retry it
 	// automatically.
 	ErrUnknown Error = "UNKNOWN the outcome of this command is not known: it may or may not have been applied"
+	// ErrReplyDropped replaces the reply to a logged command that the node has no memory for.
+	ErrReplyDropped Error = "UNKNOWN the command was executed, but this node has no memory for its reply"
 )
 
 // ExecAbort returns the error for an EXEC that is rejected because of err.

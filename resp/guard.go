@@ -22,6 +22,9 @@ func (w *Writer) SetCopies(n int) { w.copies = n }
 // caller must remove it with Truncate.
 func (w *Writer) Refused() bool { return w != nil && w.refused }
 
+// Refuse has the same effect as a refusal by the Guard.
+func (w *Writer) Refuse() { w.refused = true }
+
 // spareBytes is the capacity that a large buffer keeps for short writes, which bypass the Guard.
 const spareBytes = 4096
 

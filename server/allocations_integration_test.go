@@ -111,8 +111,9 @@ func (a *audited) Limit(free int64) {
 	a.watcher.Check(time.Now())
 }
 
-func (a *audited) Reserved() int64    { return a.claimed.Load() }
-func (a *audited) Data() int64        { return a.server.fake.machine.Bytes() }
-func (a *audited) Claim(n int64) bool { return a.claimed.Add(n) <= a.free.Load() }
-func (a *audited) Unclaim(int64)      {}
-func (a *audited) Pace()              {}
+func (a *audited) Reserved() int64      { return a.claimed.Load() }
+func (a *audited) Data() int64          { return a.server.fake.machine.Bytes() }
+func (a *audited) Claim(n int64) bool   { return a.claimed.Add(n) <= a.free.Load() }
+func (a *audited) Unclaim(int64)        {}
+func (a *audited) Overdraws(int64) bool { return false }
+func (a *audited) Pace()                {}

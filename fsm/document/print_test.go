@@ -30,9 +30,10 @@ func TestEachChunk(t *testing.T) {
 // largestClaim is a workmem.Heap that grants everything.
 type largestClaim struct{ bytes int64 }
 
-func (h *largestClaim) Claim(n int64) bool { h.bytes = max(h.bytes, n); return true }
-func (h *largestClaim) Unclaim(int64)      {}
-func (h *largestClaim) Pace()              {}
+func (h *largestClaim) Claim(n int64) bool   { h.bytes = max(h.bytes, n); return true }
+func (h *largestClaim) Unclaim(int64)        {}
+func (h *largestClaim) Overdraws(int64) bool { return false }
+func (h *largestClaim) Pace()                {}
 
 // The old and the new buffer exist together, so claiming their difference could exhaust a node.
 func TestPrinterClaimsWholeBuffers(t *testing.T) {

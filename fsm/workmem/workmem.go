@@ -21,6 +21,9 @@ type Heap interface {
 	Unclaim(n int64)
 	// Pace waits for a collection if garbage has taken the process over its limit.
 	Pace()
+	// Overdraws reports whether n more bytes would take the process over its limit. It allows more than Claim, and may
+	// collect garbage first.
+	Overdraws(n int64) bool
 }
 
 // A Limit bounds logged commands.
@@ -58,6 +61,8 @@ type Meter struct {
 	credit     int64 // the part of that claim that is not reserved yet
 	unclaimed  int64 // what commands that must run may still take without a claim
 	exceeded   bool
+
+	written entryReplies
 }
 
 // Reserve accounts for n bytes that the command is about to allocate, and reports whether they fit.
@@ -152,7 +157,7 @@ func (m *Meter) GrowReply(size int) bool {
 		return true
 	}
 	if m.InApply {
-		n *= ReplyCopies
+		n = ReplyCopies*n + (ReplyCopies-1)*m.written.pending
 	}
 	return m.claim(n) || m.mustRun()
 }

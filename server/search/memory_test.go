@@ -30,7 +30,8 @@ func (h *watchedHeap) Claim(n int64) bool {
 	return !h.full
 }
 
-func (*watchedHeap) Unclaim(int64) {}
+func (*watchedHeap) Unclaim(int64)        {}
+func (*watchedHeap) Overdraws(int64) bool { return false }
 
 func (h *watchedHeap) Pace() {
 	if h.pace != nil {

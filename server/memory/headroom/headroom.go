@@ -97,6 +97,21 @@ func (h *Claims) Pace() {
 // Overloaded reports whether the process has grown past its limit, whether or not a collection would help.
 func (h *Claims) Overloaded() bool { return h.p.Resident() > h.percent(100+pacePercent) }
 
+// Overdraws reports whether n more bytes would keep the process Overloaded even after a garbage collection.
+func (h *Claims) Overdraws(n int64) bool {
+	exceeds := func() bool { return h.p.Used()+n > h.percent(100+pacePercent) }
+	if !exceeds() {
+		return false
+	}
+	h.collecting.Lock()
+	defer h.collecting.Unlock()
+	if exceeds() {
+		h.collections.Add(1)
+		h.p.Release()
+	}
+	return exceeds()
+}
+
 // overrun allows for what the last collection could not free, so that collections do not follow each other.
 func (h *Claims) overrun() bool {
 	resident := h.p.Resident()
