@@ -141,7 +141,7 @@ func ArchiveCheck(st shipper.Status) diagnosis.ArchiveCheck {
 // homeArchive asks the home group about the archive, from another group.
 func (in *Inspector) homeArchive() (c diagnosis.ArchiveCheck) {
 	if s := in.cfg.Sharding(); s.Group != shard.Home && s.GroupStatus == shard.Active {
-		ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), in.queryTimeout())
 		defer cancel()
 		c, _ = topicArchive.Call(ctx, in.cfg.Groups.Call, shard.Home, api.Empty{}) // an unreachable group has its own finding
 	}

@@ -49,7 +49,7 @@ func (fakeGroups) List(context.Context) []api.GroupStatus {
 func TestWireFormat(t *testing.T) {
 	ctx, q := t.Context(), &fakeQueries{handlers: map[string]api.QueryHandler{}}
 	in := New(Config{
-		Queries: q, Groups: fakeGroups{q: q},
+		Queries: q, Groups: fakeGroups{q: q}, Cluster: distantCluster{},
 		Sharding: func() diagnosis.Sharding { return diagnosis.Sharding{Group: "g2", GroupStatus: shard.Active} },
 		Archive:  func() (c diagnosis.ArchiveCheck) { return c },
 	})

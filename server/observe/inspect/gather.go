@@ -35,7 +35,7 @@ func (in *Inspector) handleReport(ctx context.Context, q reportRequest) (reportR
 }
 
 func (in *Inspector) status(ctx context.Context) api.Status {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, in.probeTimeout())
 	defer cancel()
 	return in.cfg.Cluster.Status(ctx)
 }
@@ -81,7 +81,7 @@ func (in *Inspector) describe(st api.Status) *diagnosis.Node {
 // can, that member relays the query, so a partition is not mistaken for a dead node.
 func (in *Inspector) gather() diagnosis.Cluster {
 	c := diagnosis.Cluster{Time: time.Now(), Reporter: in.cfg.NodeID, Sharding: in.cfg.Sharding()}
-	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), in.queryTimeout())
 	defer cancel()
 	var st api.Status
 	var wg sync.WaitGroup
@@ -156,7 +156,7 @@ func (in *Inspector) gatherGroups() diagnosis.Cluster {
 func (in *Inspector) relay(reports map[string]reportResponse, id string) (r reportResponse, up bool) {
 	for via, report := range reports {
 		if link, ok := report.Node.Links[id]; ok && link.Error == "" && via != in.cfg.NodeID {
-			ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
+			ctx, cancel := context.WithTimeout(context.Background(), in.queryTimeout())
 			defer cancel()
 			r, _ = topicReport.Call(ctx, api.Ask(in.cfg.Queries), via, reportRequest{Relay: id}) // the member is then up, without a report
 			return r, true

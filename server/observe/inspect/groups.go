@@ -11,9 +11,6 @@ import (
 	"github.com/raftkv/raftkv/server/observe/stats"
 )
 
-// healthTimeout allows for another group's diagnosis during a partition.
-const healthTimeout = 2*queryTimeout + probeTimeout
-
 func (in *Inspector) handleHealth(context.Context, api.Empty) (diagnosis.GroupHealth, error) {
 	r := in.DiagnoseGroup()
 	return r.GroupHealth(), nil
@@ -32,7 +29,7 @@ func (in *Inspector) listGroups() (groups []diagnosis.Group) {
 	for _, g := range in.cfg.Groups.List(context.Background()) {
 		groups = append(groups, diagnosis.NewGroup(&g))
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), healthTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), in.healthTimeout())
 	defer cancel()
 	own := in.cfg.Sharding()
 	var wg sync.WaitGroup

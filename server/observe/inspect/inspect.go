@@ -32,15 +32,9 @@ var (
 	topicHealth  = api.NewTopic[api.Empty, diagnosis.GroupHealth]("inspect.health", api.GroupJSON{})
 )
 
-const (
-	// probeTimeout is how long a node waits for its peers while it prepares its own report.
-	probeTimeout = 450 * time.Millisecond
-	// queryTimeout is how long a node waits for a peer's answer, which may include a probe.
-	queryTimeout = 2 * probeTimeout
-	// maxReportAge is how much earlier than a request its diagnosis may have started. It bounds the
-	// rate of diagnoses, however many clients ask.
-	maxReportAge = 250 * time.Millisecond
-)
+// maxReportAge is how much earlier than a request its diagnosis may have started. It bounds the
+// rate of diagnoses, however many clients ask.
+const maxReportAge = 250 * time.Millisecond
 
 // Cluster is this node's view of the cluster.
 type Cluster interface {
@@ -136,22 +130,22 @@ func (in *Inspector) DiagnoseGroup() diagnosis.Report { return in.group.get(in.g
 
 // History returns each responsive member's samples after the given Unix time in milliseconds.
 func (in *Inspector) History(ctx context.Context, since int64) map[string][]Sample {
-	return AskLive(ctx, in.cfg.Queries, topicHistory, since)
+	return AskLive(ctx, in.cfg.Queries, in.probeTimeout(), topicHistory, since)
 }
 
 // HotKeys returns the most accessed keys across all responsive members.
 func (in *Inspector) HotKeys(ctx context.Context) topkeys.HotKeys {
 	var lists []topkeys.HotKeys
-	for _, list := range AskLive(ctx, in.cfg.Queries, topicHotKeys, struct{}{}) {
+	for _, list := range AskLive(ctx, in.cfg.Queries, in.probeTimeout(), topicHotKeys, struct{}{}) {
 		lists = append(lists, list)
 	}
 	return topkeys.Merge(lists)
 }
 
 // AskLive sends a query to the members that are not known to be down. It returns the answers that
-// arrive in time, by node ID.
-func AskLive[Q, A any](ctx context.Context, q api.Queries, topic api.Topic[Q, A], request Q) map[string]A {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+// arrive within timeout, by node ID.
+func AskLive[Q, A any](ctx context.Context, q api.Queries, timeout time.Duration, topic api.Topic[Q, A], request Q) map[string]A {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	replies, _ := api.AskLive(ctx, q, topic, request) // requests are plain structs and numbers
 	results := map[string]A{}
