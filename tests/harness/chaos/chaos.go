@@ -192,7 +192,7 @@ func (r *run) fleetOptions() (nodes fleet.Options, err error) {
 	nodes.Volumes, nodes.Stalls, nodes.AuditLog, nodes.Ordinary = o.volumes, o.volumes, o.auditLog, !nemesis.ClocksWork(o.Binary)
 	nodes.Env = append(slices.Clone(o.env), "RAFTKV_FAULT_BREAK="+r.file(breakpoints))
 	if o.tiering {
-		nodes.Tiering = new(proc.TieringRotation)
+		nodes.Tiering = &proc.TieringRotation{Always: o.profile != nil && o.profile.Storm}
 	}
 	if o.Planted != "" {
 		nodes.Env = append(nodes.Env, "RAFTKV_FAULT="+o.Planted)

@@ -12,7 +12,12 @@ var tieringBudgets = []string{"1", "1mb", "", "1", "64kb"}
 
 // TieringRotation gives each start of a node another small budget for data tiering, or turns tiering off. A nil
 // *TieringRotation means no tiering.
-type TieringRotation struct{ next atomic.Uint64 }
+type TieringRotation struct {
+	// Always keeps tiering on. Nodes with a memory limit need that, because the data may not fit into memory.
+	Always bool
+
+	next atomic.Uint64
+}
 
 // Flags returns the flags for the next start.
 func (r *TieringRotation) Flags() []string {
@@ -21,6 +26,9 @@ func (r *TieringRotation) Flags() []string {
 	}
 	if budget := tieringBudgets[(r.next.Add(1)-1)%uint64(len(tieringBudgets))]; budget != "" {
 		return []string{"--data-tiering", "yes", "--data-tiering-memory", budget}
+	}
+	if r.Always {
+		return r.Flags()
 	}
 	return nil
 }
