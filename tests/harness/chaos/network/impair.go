@@ -26,8 +26,9 @@ type Impairment struct {
 
 const (
 	// maxQueueTime and maxQueued bound the packets that wait on a slow path. Further packets are dropped.
+	// maxQueued exceeds the packets of a full TCP window, so that a delay alone loses none.
 	maxQueueTime = 250 * time.Millisecond
-	maxQueued    = 1024
+	maxQueued    = 16384
 	// ipOffset is the size of the virtio and Ethernet headers of a frame.
 	ipOffset = 10 + 14
 )
