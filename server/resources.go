@@ -32,7 +32,9 @@ func serveResources(o *Options, rep Replicator, policy func() string) {
 				r.Capacity, r.Memory = r.Capacity+limits.Spill, max(limits.Capacity-limits.Cold, 1)
 			}
 		}
-		members := inspect.AskLive(ctx, o.Queries, inspect.ProbeTimeout(rep.Local()), topicResources, nil)
+		ctx, cancel := context.WithTimeout(ctx, inspect.ProbeTimeout(rep.Local()))
+		defer cancel()
+		members := inspect.AskLive(ctx, o.Queries, topicResources, nil)
 		for _, id := range slices.Sorted(maps.Keys(members)) {
 			r.Members = append(r.Members, members[id])
 		}

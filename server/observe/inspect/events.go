@@ -20,7 +20,7 @@ const (
 // Events returns the latest events of all responsive members, newest first. An event that several
 // members recorded appears once, with its client if any of them knows it.
 func (in *Inspector) Events(ctx context.Context) []events.Event {
-	return mergeEvents(AskLive(ctx, in.cfg.Queries, in.probeTimeout(), topicEvents, struct{}{}))
+	return mergeEvents(askLive(ctx, in, topicEvents, struct{}{}))
 }
 
 // latestEvents sorts list, newest first, and drops the events beyond maxEventsPerKind.

@@ -130,23 +130,28 @@ func (in *Inspector) DiagnoseGroup() diagnosis.Report { return in.group.get(in.g
 
 // History returns each responsive member's samples after the given Unix time in milliseconds.
 func (in *Inspector) History(ctx context.Context, since int64) map[string][]Sample {
-	return AskLive(ctx, in.cfg.Queries, in.probeTimeout(), topicHistory, since)
+	return askLive(ctx, in, topicHistory, since)
 }
 
 // HotKeys returns the most accessed keys across all responsive members.
 func (in *Inspector) HotKeys(ctx context.Context) topkeys.HotKeys {
 	var lists []topkeys.HotKeys
-	for _, list := range AskLive(ctx, in.cfg.Queries, in.probeTimeout(), topicHotKeys, struct{}{}) {
+	for _, list := range askLive(ctx, in, topicHotKeys, struct{}{}) {
 		lists = append(lists, list)
 	}
 	return topkeys.Merge(lists)
 }
 
-// AskLive sends a query to the members that are not known to be down. It returns the answers that
-// arrive within timeout, by node ID.
-func AskLive[Q, A any](ctx context.Context, q api.Queries, timeout time.Duration, topic api.Topic[Q, A], request Q) map[string]A {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+// askLive is AskLive with the probe timeout.
+func askLive[Q, A any](ctx context.Context, in *Inspector, topic api.Topic[Q, A], request Q) map[string]A {
+	ctx, cancel := context.WithTimeout(ctx, in.probeTimeout())
 	defer cancel()
+	return AskLive(ctx, in.cfg.Queries, topic, request)
+}
+
+// AskLive sends a query to the members that are not known to be down. It returns the answers that
+// arrive before ctx is done, by node ID.
+func AskLive[Q, A any](ctx context.Context, q api.Queries, topic api.Topic[Q, A], request Q) map[string]A {
 	replies, _ := api.AskLive(ctx, q, topic, request) // requests are plain structs and numbers
 	results := map[string]A{}
 	for _, r := range replies {

@@ -39,7 +39,7 @@ type SlowRequest struct {
 
 // Slow returns the slow requests of each responsive member.
 func (in *Inspector) Slow(ctx context.Context) map[string]SlowReport {
-	return AskLive(ctx, in.cfg.Queries, in.probeTimeout(), topicSlow, struct{}{})
+	return askLive(ctx, in, topicSlow, struct{}{})
 }
 
 func (in *Inspector) handleSlow(context.Context, struct{}) (SlowReport, error) {
