@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -106,6 +107,18 @@ const timeoutSlack = 2 * time.Millisecond
 // span is an interval during which data was definitely available.
 type span struct{ from, to int64 }
 
+// reachableFrom returns the end of the last fault in an interval that may have cut a blocked client's node off from the
+// leader, or from if there is none. A node that exits does not count: its clients get no reply, and others must be woken.
+func (s *subhistory) reachableFrom(from, to int64) int64 {
+	for _, f := range s.faults {
+		event, exit := f.Kind == Quiet || f.Kind == Leading || f.Kind == Ended, f.Kind == "term" || strings.HasPrefix(f.Kind, "kill")
+		if !event && !exit && f.From < to {
+			from = max(from, cmp.Or(f.To, to))
+		}
+	}
+	return from
+}
+
 // checkEmptyReply checks that an empty reply is consistent with the spans during which data was
 // available.
 func (s *subhistory) checkEmptyReply(op *Op, key string, spans []span) {
@@ -115,6 +128,7 @@ func (s *subhistory) checkEmptyReply(op *Op, key string, spans []span) {
 	if time.Duration(op.Return-op.Call) < op.TTL-timeoutSlack {
 		s.addAnomaly("gave up early", key, "returned before its timeout", op)
 	}
+	begin = max(begin, s.reachableFrom(op.Call, end))
 	covered := op.Call // data was continuously available until this time
 	for _, available := range spans {
 		if !s.busy && min(available.to, end)-max(available.from, begin) > maxWakeDelay {

@@ -26,12 +26,13 @@ func lists(a, b []string) Final { return Final{"a": Value{List: a}, "b": Value{L
 
 func queueCases() []delivery {
 	var (
-		none  = lists(nil, nil)
-		one   = push(0, 1, "a", "1")
-		two   = push(2, 3, "a", "2")
-		left  = pop(10, 20, "a", "").with(broken(Left))
-		late  = push(5000, 5001, "a", "9")
-		quiet = []Fault{mark(Quiet, 0, 9000)}
+		none   = lists(nil, nil)
+		asleep = []Op{pop(0, 2001, "a", "").with(expires(2000)), push(500, 501, "a", "1"), pop(3000, 3001, "a", "1")}
+		one    = push(0, 1, "a", "1")
+		two    = push(2, 3, "a", "2")
+		left   = pop(10, 20, "a", "").with(broken(Left))
+		late   = push(5000, 5001, "a", "9")
+		quiet  = []Fault{mark(Quiet, 0, 9000)}
 	)
 	return []delivery{
 		{"taken once each, in order", "", []Op{one, two, pop(4, 5, "a", "1"), pop(6, 7, "a", "2"), pop(8, 9, "a", "")}, none, nil},
@@ -73,7 +74,10 @@ func queueCases() []delivery {
 		{"nothing, though it is there", "not empty", []Op{one, pop(2, 3, "a", ""), pop(4, 5, "a", "1")}, none, nil},
 		{"nothing, though there is always one", "not empty", []Op{one, push(5, 6, "a", "2"), pop(2, 20, "a", ""), pop(8, 9, "a", "1"), pop(21, 22, "a", "2")}, none, nil},
 		{"nothing between two", "", []Op{one, pop(2, 20, "a", ""), pop(4, 5, "a", "1"), push(8, 9, "a", "2"), pop(21, 22, "a", "2")}, none, nil},
-		{"not woken", "slept", []Op{pop(0, 2001, "a", "").with(expires(2000)), push(500, 501, "a", "1"), pop(3000, 3001, "a", "1")}, none, nil},
+		{"not woken", "slept", asleep, none, nil},
+		{"not woken at a node that is cut off", "", asleep, none, []Fault{mark("mute-follower", 0, 1800)}},
+		{"not woken after a partition", "slept", asleep, none, []Fault{mark("mute-follower", 0, 1000)}},
+		{"not woken after a failover", "slept", asleep, none, []Fault{mark("kill-leader", 0, 1800)}},
 		{"did not wait", "gave up early", []Op{pop(0, 1990, "a", "").with(expires(2000))}, none, nil},
 		{"came when it was over", "", []Op{pop(0, 2001, "a", "").with(expires(2000)), push(1900, 1901, "a", "1"), pop(3000, 3001, "a", "1")}, none, nil},
 	}
