@@ -4,7 +4,6 @@ package memory
 
 import (
 	"fmt"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -12,36 +11,46 @@ import (
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
-// A node estimates the replies to a batch from its current state. Here the value becomes large only after all clients'
-// batches have been estimated, because the leader is paused until then.
+// A node estimates the replies to a batch from its current state. Here the value becomes large only after all clients
+// have sent their commands, because the node that commits them is paused until then.
 func TestUnforeseenRepliesFitTheLimit(t *testing.T) {
 	const limit = 128 * mib
-	for _, tc := range tier.Sample(4, []struct {
-		clients, size int
-		commands      string
-	}{
-		{100, 2_000_000, "GETEX k"},
-		{400, 500_000, "GET k"},
-		{100, 2_000_000, "GET k"},
-		{400, 500_000, "GETEX k"},
-		{100, 2_000_000, "EVAL return(redis.call('GET',KEYS[1])) 1 k"},
-	}) {
-		t.Run(fmt.Sprint(strings.Fields(tc.commands)[0], "/", tc.size), func(t *testing.T) {
-			nodes := startPath(t, "forwarded", limit)
-			follower, leader := nodes[0], nodes[1]
+	type load struct {
+		path, name, commands string
+		clients, size        int
+	}
+	var loads []load
+	for _, path := range []string{"forwarded", "routed"} {
+		loads = append(loads,
+			load{path, "write", "%s;GETEX {far}", 100, 2_000_000},
+			load{path, "small reads", "%s;GET {far}", 400, 500_000},
+			load{path, "read", "%s;GET {far}", 100, 2_000_000},
+			load{path, "small writes", "%s;GETEX {far}", 400, 500_000},
+			load{path, "script", "%s;EVAL return(redis.call('GET',KEYS[1])) 1 {far}", 100, 2_000_000},
+			load{path, "write in a transaction", "MULTI;%s;GETEX {far};EXEC", 100, 2_000_000},
+			load{path, "read in a transaction", "MULTI;%s;GET {far};EXEC", 100, 2_000_000},
+			load{path, "small reads in a transaction", "MULTI;%s;GET {far};GET {far};EXEC", 400, 500_000},
+		)
+	}
+	for _, l := range tier.Sample(7, loads) {
+		t.Run(l.path+"/"+l.name, func(t *testing.T) {
+			nodes := startPath(t, l.path, limit)
+			entrance, leader := nodes[0], nodes[1]
 			leader.Signal(syscall.SIGSTOP)
-			done, send := make(chan error, tc.clients), overRESP(fmt.Sprint("SETRANGE k ", tc.size, " x;", tc.commands))
-			for range tc.clients {
-				go func() { done <- send(follower) }()
+			send := overRESP(fmt.Sprintf(l.commands, fmt.Sprint("SETRANGE {far} ", l.size, " x")))
+			done := make(chan error, l.clients)
+			for range l.clients {
+				go func() { done <- send(entrance) }()
 			}
 			proc.Eventually(t, proc.Timeout, "all clients are connected", func() error {
-				if n := infoField(t, follower, "clients", "connected_clients"); n < int64(tc.clients) {
+				if n := infoField(t, entrance, "clients", "connected_clients"); n < int64(l.clients) {
 					return fmt.Errorf("%d are", n)
 				}
 				return nil
 			})
 			leader.Signal(syscall.SIGCONT)
-			burst{name: tc.commands, clients: tc.clients, mayFail: true, send: func(*proc.Node) error { return <-done }}.run(t, nodes...)
+			result := func(*proc.Node) error { return <-done }
+			burst{name: l.name, clients: l.clients, mayFail: true, send: result}.run(t, nodes...)
 		})
 	}
 }
