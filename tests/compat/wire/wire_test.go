@@ -22,7 +22,10 @@ var shortRuns = map[uint64][]string{
 	28: {"follower"},
 	85: {"node", "follower"},
 	89: {"tls", "follower"},
-	// These are large enough to fill the sockets and the queues between nodes.
+}
+
+// largeRuns holds the targets of seeds that fill the sockets and the queues between nodes.
+var largeRuns = map[uint64][]string{
 	23:  {"follower"}, // hundreds of clients write at once
 	34:  {"node"},     // a client sends 290,000 GETs before it reads
 	253: {"leader"},   // large messages are published while a follower pauses
@@ -35,6 +38,14 @@ func TestShortScenarios(t *testing.T) {
 			t.Parallel()
 			compare(t, targets, seed)
 		})
+	}
+}
+
+// Each of these scenarios keeps two cores busy. Side by side, they starve the nodes for longer than the election
+// timeout, so they run one at a time.
+func TestLargeScenarios(t *testing.T) {
+	for seed, targets := range largeRuns {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { compare(t, targets, seed) })
 	}
 }
 
