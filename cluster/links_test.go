@@ -12,9 +12,9 @@ import (
 
 // world is a set of regions. Traffic between two regions is delayed, and can be cut.
 type world struct {
-	t       *testing.T
-	oneWay  time.Duration
-	regions sync.Map // *region by Raft address
+	t         *testing.T
+	roundTrip atomic.Int64 // a time.Duration
+	regions   sync.Map     // *region by Raft address
 }
 
 // region is a set of nodes without delay between them.
@@ -24,8 +24,12 @@ type region struct {
 }
 
 func newWorld(t *testing.T, roundTrip time.Duration) *world {
-	return &world{t: t, oneWay: roundTrip / 2}
+	w := &world{t: t}
+	w.roundTrip.Store(int64(roundTrip))
+	return w
 }
+
+func (w *world) oneWay() time.Duration { return time.Duration(w.roundTrip.Load() / 2) }
 
 func (w *world) newRegion() *region { return &region{world: w} }
 
@@ -43,7 +47,7 @@ func (r *region) dial(ctx context.Context, proto, addr string) (net.Conn, error)
 		return network.Dial(ctx, proto, addr)
 	}
 	isCut := func() bool { return r.world.t.Context().Err() == nil && (r.cut.Load() || other.(*region).cut.Load()) }
-	for time.Sleep(2 * r.world.oneWay); isCut(); time.Sleep(r.world.oneWay) {
+	for time.Sleep(2 * r.world.oneWay()); isCut(); time.Sleep(r.world.oneWay()) {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
@@ -92,17 +96,17 @@ func (w *world) carry(dst, src net.Conn, isCut func() bool) {
 		for buf := make([]byte, 64<<10); ; {
 			n, err := src.Read(buf)
 			if err != nil {
-				packets <- packet{nil, time.Now().Add(w.oneWay)}
+				packets <- packet{nil, time.Now().Add(w.oneWay())}
 				return
 			}
-			packets <- packet{slices.Clone(buf[:n]), time.Now().Add(w.oneWay)}
+			packets <- packet{slices.Clone(buf[:n]), time.Now().Add(w.oneWay())}
 		}
 	}()
 	go func() {
 		defer dst.Close()
 		for p := range packets {
 			for wait(time.Until(p.due)); isCut(); {
-				wait(w.oneWay)
+				wait(w.oneWay())
 			}
 			if _, err := dst.Write(p.data); err != nil {
 				src.Close()

@@ -119,7 +119,7 @@ func (n *Node) bind() (err error) {
 		OnSnapshot:     n.disk.RecordSnapshotInstall,
 		IntakeOf:       func(ctx context.Context, id string) *transport.Intake { return n.peers.FetchIntake(ctx, id) },
 		ReadLog:        n.state.ReadLog,
-		RoundTrip:      func(id string) time.Duration { return n.peers.Liveness.RoundTrip(id) },
+		RoundTrip:      func(id string) time.Duration { return n.peers.Liveness.ReplicationRoundTrip(id) },
 		LeaseGrace:     func(id string) time.Duration { return n.timing.LeaseGrace(n.peers.Liveness.Latency(id)) },
 		Dir:            func() string { return n.state.Identity().DirName() },
 		IdleInterval:   func() time.Duration { return n.elector.IdleHeartbeat() },

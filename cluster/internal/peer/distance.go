@@ -83,6 +83,18 @@ func (l *Liveness) Distance(id string) time.Duration {
 	return l.info[id].distance
 }
 
+// ReplicationRoundTrip returns the round trip that the window of replication to a member must cover, or 0 if it is
+// unknown. RoundTrip alone would take minutes to follow a longer route, and the member would fall behind meanwhile.
+func (l *Liveness) ReplicationRoundTrip(id string) time.Duration {
+	const clearDistance = 5 * time.Millisecond // a busy CPU can cause a shorter one
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if distance := l.info[id].distance; distance > clearDistance {
+		return distance
+	}
+	return l.info[id].roundTrip
+}
+
 // Farthest returns the greatest distance to a responsive voter.
 func (p *Monitor) Farthest() (longest time.Duration) {
 	for _, id := range p.State.OtherVoters() {
