@@ -20,8 +20,8 @@ const (
 	probeInterval = 100 * time.Millisecond
 	// probeSize exceeds one packet.
 	probeSize = 1600
-	// maxProbes caps the probes in flight through one node. It covers the time for which a client waits for a reply.
-	maxProbes = 64
+	// maxProbes caps the probes in flight through one node. It covers more than RecoveryTimeout.
+	maxProbes = 128
 )
 
 // probes writes and reads through each of some nodes, and measures the time between successes.
@@ -47,7 +47,9 @@ func (r *run) startProbes(e *nemesis.Env, nodes []*fleet.Node) *probes {
 		m := &probed{name: n.Name, succeeded: time.Now()}
 		p.members = append(p.members, m)
 		tasks = append(tasks, func(ctx context.Context) {
-			p.run(ctx, m, "probe:"+e.Tag+n.Name, func() *workload.Session { return workload.NewSession(r.rec, r.places[n.Index], workload.Forwarded) })
+			// An ordinary client gives up before RecoveryTimeout, so it would report slow service as an outage.
+			connect := func() *workload.Session { return workload.NewWaitingSession(r.rec, r.places[n.Index], false) }
+			p.run(ctx, m, "probe:"+e.Tag+n.Name, connect)
 		})
 	}
 	p.stop = background(tasks...)
