@@ -26,6 +26,8 @@ const (
 	permanentTime = 8 * time.Second
 	// adaptTime is the time that the voters get to measure their new round trips before leadership is transferred.
 	adaptTime = 3 * time.Second
+	// distantTrips is about the number of round trips in an election and a forwarded write and read after it.
+	distantTrips = 10
 )
 
 // Liveness is like Run, but each random fault is followed by faults that do not heal. They leave a healthy majority in
@@ -251,6 +253,15 @@ func (t *trial) checkTransfer(ctx context.Context, healthy, targets []*fleet.Nod
 	if err := transfer(ctx, t.env.Fleet, target, t.outageLimit()); err != nil {
 		t.violate("with permanent %s: %v\n%s", describe(t.faults), err, describeNodes(t.env))
 	}
+}
+
+// outageLimit adds distantTrips round trips to the run's limit, which is promised for a local network.
+func (t *trial) outageLimit() time.Duration {
+	limit := t.run.outageLimit()
+	for _, f := range t.faults {
+		limit += distantTrips * f.RoundTrip
+	}
+	return limit
 }
 
 func (r *run) outageLimit() time.Duration {

@@ -41,6 +41,7 @@ func (e *Env) Spread(r *rand.Rand) (*Fault, error) {
 			if err != nil {
 				return nil, errors.Join(err, f.heal())
 			}
+			f.RoundTrip += distances[i]
 			heals, f.Nodes, notes = append(heals, heal), append(f.Nodes, n.Name), append(notes, fmt.Sprint(distances[i]))
 		}
 		f.Note = strings.Join(notes, ",")

@@ -49,6 +49,8 @@ type Fault struct {
 	Varies bool
 	// Peers names the other ends of the faulty links, unless all of the node's links are faulty.
 	Peers []string
+	// RoundTrip is the longest round trip between two voters, if the fault moves voters apart.
+	RoundTrip time.Duration
 
 	heal   func() error
 	effect fmt.Stringer // if set, it describes what the fault has done so far
