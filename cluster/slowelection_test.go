@@ -53,14 +53,20 @@ func TestElectionOnSlowDisks(t *testing.T) {
 				for i, d := range tt.followers {
 					latency[i+1].Store(int64(d))
 				}
-				start := time.Now()
+				start, oldTerm := time.Now(), nodes[0].state.Raft.Load().CurrentTerm()
 				kill(t, nodes[0])
 				next := leaderOf(t, nodes[1:])
-				// That allows for the timeouts, a split vote, a whole election and the term's first entries.
-				if took, limit := time.Since(start), 2*time.Second+9*slices.Max(tt.followers); took > limit {
+				took, term := time.Since(start), next.state.Raft.Load().CurrentTerm()
+				// hashicorp/raft draws its timeouts at random, so the number of split votes varies. With two slow
+				// followers, one is common, and about one run in a hundred has two.
+				splitVotes := int(term - oldTerm - 1)
+				if splitVotes > 4 {
+					t.Errorf("the election took %d split votes, want at most 4", splitVotes)
+				}
+				// That allows for the timeouts, a whole election, the term's first entries and the split votes.
+				if limit := 2*time.Second + time.Duration(5+4*max(splitVotes, 1))*slices.Max(tt.followers); took > limit {
 					t.Errorf("the election took %v, want at most %v", took, limit)
 				}
-				term := next.state.Raft.Load().CurrentTerm()
 				next.write(t, "SET l w")
 				t.Logf("no writes for %v, term %d", time.Since(start), term)
 				time.Sleep(5 * time.Second)
