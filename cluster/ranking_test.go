@@ -215,7 +215,7 @@ func TestSurveyOutlivesNearLink(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		term := s.term()
 		faulty.impair(s.core[:1], both, memnet.Impairment{Cut: true})
-		time.Sleep(2500 * ms)
+		time.Sleep(1900 * ms) // a probe over the cut link fails after 2 s
 		faulty.impair(s.core[1:], inbound, memnet.Impairment{MaxPacket: 1400})
 		time.Sleep(10 * time.Second)
 		if got := s.distant.running().state.Term(); got != term {
