@@ -36,7 +36,8 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
-// RecoveryTimeout is the time allowed for service to recover after a fault is healed.
+// RecoveryTimeout is the time allowed for service to recover after a fault is healed. A long fault
+// allows half its duration.
 const RecoveryTimeout = 10 * time.Second
 
 // settleTimeout bounds each wait that must succeed before a run can continue.

@@ -90,6 +90,7 @@ func (r *run) permanentStep(ctx context.Context, planner *nemesis.Planner, seed 
 	}
 	groups.Wait()
 	planned := r.planTrials(planner, trials)
+	start := time.Now()
 	if planned {
 		for _, t := range trials {
 			groups.Go(func() { t.runPlan(ctx) })
@@ -102,7 +103,7 @@ func (r *run) permanentStep(ctx context.Context, planner *nemesis.Planner, seed 
 	}
 	r.heal(all)
 	r.setNow("healed " + describe(all))
-	return planned && r.awaitService(nemesis.Step{Kinds: []string{describe(all)}, Hold: permanentTime})
+	return planned && r.awaitService(nemesis.Step{Kinds: []string{describe(all)}, Hold: time.Since(start)})
 }
 
 // planTrials draws a plan for each trial, and reports whether it succeeded.

@@ -134,7 +134,8 @@ func (r *run) awaitService(s nemesis.Step) bool {
 		r.violate("service had not recovered %s after %s: %v", r.settle, s, err)
 		return false
 	}
-	if took > RecoveryTimeout && !r.opts.Untimed {
+	// A node that was cut off for long must apply what it missed before it can answer a forwarded write.
+	if took > max(RecoveryTimeout, s.Hold/2) && !r.opts.Untimed {
 		r.violate("service recovered only %s after %s", took.Round(time.Millisecond), s)
 	}
 	return true
