@@ -56,7 +56,7 @@ lint: ## run gofmt, go vet, staticcheck, go mod tidy, Biome, Ruff, javac and Typ
 race: ## run most quick tests of concurrent code under the race detector
 	@GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race -timeout 20m -skip '^($(RACE_SKIP))$$' ./cluster/... ./server/...
 	@tests=$$(sh tests/tools/concurrent.sh) && GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race $$tests
-deps: ## install what the targets below need, with apt-get, npm, Maven and micromamba
+deps: ## install what the targets below need, with apt-get, npm, pip, Maven and micromamba
 	@sh tests/tools/deps.sh $(or $(FOR),integration)
 integration: ## test with real Redis, frameworks, the manual's examples and upgrades; needs root
 	@$(GO) run ./tests/internal/cgroup/check

@@ -31,7 +31,7 @@ jobs:
       - run: git config --global --add safe.directory '*' # the test of reproducibility also clones .git
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false # nothing from another run may get into a release
       - uses: mamba-org/setup-micromamba@v2
@@ -87,7 +87,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false
       - uses: actions/download-artifact@v7

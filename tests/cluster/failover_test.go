@@ -109,9 +109,8 @@ func TestKillUnderLoad(t *testing.T) {
 	a.report(t, c, rounds)
 }
 
-// fastReloadClient returns a client that reloads the topology four times a second. By default,
-// go-redis 9.23 reloads after MOVED or a minute, but not after a refused connection, so it would
-// keep dialing a dead leader.
+// fastReloadClient returns a client that reloads the topology four times a second, and so finds a new
+// leader soon after the election.
 func fastReloadClient(t *testing.T, c *proc.Cluster) redis.UniversalClient {
 	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ClusterStateReloadInterval: 250 * time.Millisecond, DialerRetries: 1, ReadTimeout: proc.Timeout})
 	t.Cleanup(func() { client.Close() })

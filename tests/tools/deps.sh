@@ -1,7 +1,8 @@
 #!/bin/sh
-# Installs a tier's dependencies other than Go, skipping any that are present. It is written
-# for Debian 12, whose Redis 7.0.15 the tests compare with. Debian packages are installed with
-# apt-get, through sudo unless this runs as root. Everything else goes into .build.
+# Installs a tier's dependencies, skipping any that are present. Go, Node.js, Python, Java and Maven
+# must already be on the PATH. It is written for Debian 12, whose Redis 7.0.15 the tests compare with.
+# Debian packages are installed with apt-get, through sudo unless this runs as root. Everything else
+# goes into .build.
 #
 # usage: deps.sh lint|java|integration|nightly|bench|release
 set -eu
@@ -14,6 +15,12 @@ fail() {
 
 as_root() {
 	if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi
+}
+
+# require COMMAND VERSION fails unless the first version that COMMAND --version prints is at least VERSION.
+require() {
+	found=$("$1" --version 2>/dev/null | grep -Eo '[0-9]+(\.[0-9]+)*' | head -n 1)
+	printf '%s\n' "$2" "$found" | sort -CV || fail "this needs $1 $2 or newer on the PATH, but found ${found:-none}"
 }
 
 # debian PACKAGE...
@@ -47,22 +54,34 @@ conda() {
 node_packages() {
 	dir=.build/$2
 	! cmp -s "$1/package-lock.json" "$dir/node_modules/installed.json" || return 0
-	command -v npm >/dev/null || debian nodejs npm
+	require node 26
 	echo "npm ci in $dir"
 	mkdir -p "$dir"
 	cp "$1"/package*.json "$dir"
 	(cd "$dir" && npm ci --no-audit --no-fund --prefer-offline --silent && cp package-lock.json node_modules/installed.json)
 }
 
-# python_packages TESTDATA DIRECTORY installs modules for Debian's Python to import.
+# python_packages TESTDATA DIRECTORY installs modules, and puts their programs in DIRECTORY/bin.
 python_packages() {
 	dir=.build/$2
 	! cmp -s "$1/requirements.txt" "$dir/installed.txt" || return 0
-	debian python3-pip
+	require python3 3.14
 	echo "pip install in $dir"
 	rm -rf "$dir"
-	/usr/bin/python3 -m pip install --quiet --root-user-action ignore --no-deps --target "$dir" -r "$1/requirements.txt"
+	python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-deps --target "$dir" -r "$1/requirements.txt"
 	cp "$1/requirements.txt" "$dir/installed.txt"
+}
+
+# venv DIRECTORY PACKAGE... makes a virtual environment, for a library that needs its own redis-py.
+venv() {
+	dir=.build/$1
+	shift
+	[ "$(cat "$dir/.installed" 2>/dev/null)" != "$*" ] || return 0
+	require python3 3.14
+	echo "pip install in $dir: $*"
+	python3 -m venv --clear "$dir"
+	"$dir/bin/pip" install --quiet --disable-pip-version-check "$@"
+	echo "$*" >"$dir/.installed"
 }
 
 # redis-tools has the server under the name redis-check-rdb, and starts no service. Valkey 8.0
@@ -99,15 +118,15 @@ unpack() {
 
 # The Java client libraries and the programs that use them.
 java_programs() {
-	command -v javac >/dev/null || debian default-jdk-headless
-	command -v mvn >/dev/null || debian maven
+	require javac 25
+	require mvn 3.10
 	sh tests/tools/java.sh
 }
 
 linters() {
 	java_programs
-	conda linters --no-deps biome=2.4.8 ruff=0.16.9
-	conda typescript typescript=5.9.3 nodejs=22
+	node_packages tests/tools lint/node
+	python_packages tests/tools lint/python
 }
 
 integration() {
@@ -125,8 +144,8 @@ integration() {
 		ruby-sidekiq
 	# Without a Python in the prefix, the module lands at its top, for Debian's Python to import.
 	conda redis-py --no-deps redis-py=7.4.0
-	# RedisVL needs an older redis-py, and has a Python of its own.
-	conda redisvl redisvl=0.16.0 redis-py=7.1 python=3.12 nomkl
+	# RedisVL does not support Python 3.15 yet, which is why .python-version says 3.14.
+	venv redisvl redisvl==0.30.0
 	node_packages tests/programs/testdata node
 	# Client libraries, for tests/harness/clients.
 	debian libredis-perl lua-redis lua5.1 php-predis python3-redis ruby ruby-redis
@@ -160,7 +179,7 @@ nightly)
 	debian g++ libhnswlib-dev linux-perf
 	servers kvrocks=2.14.0
 	# The Celery that tests/programs runs on several groups.
-	conda celery celery=5.6 redis-py=6.4 python=3.12
+	venv celery 'celery[redis]==5.7.0'
 	# A real S3 server, for tests/harness/s3.
 	conda seaweedfs seaweedfs=4.18
 	;;

@@ -24,13 +24,14 @@ for module in . tests/harness tests/tools cmd/packaging; do
 done
 
 echo biome and ruff
-linters=.build/linters/bin
-[ -x "$linters/biome" ] || { echo "run make deps FOR=lint" && exit 1; }
-git ls-files -z '*.js' | xargs -0 "$linters/biome" lint --config-path tests/tools/biome.json --error-on-warnings
-git ls-files -z '*.py' | xargs -0 "$linters/ruff" check --quiet --no-cache --isolated --select E9,F,B
+node_bin=.build/lint/node/node_modules/.bin
+ruff=.build/lint/python/bin/ruff
+[ -x "$node_bin/biome" ] && [ -x "$ruff" ] || { echo "run make deps FOR=lint" && exit 1; }
+git ls-files -z '*.js' | xargs -0 "$node_bin/biome" lint --config-path tests/tools/biome.json --error-on-warnings
+# Most Python programs import Debian's libraries, so they must also run on its Python 3.11.
+git ls-files -z '*.py' | xargs -0 "$ruff" check --quiet --no-cache --isolated --target-version py311 --select E9,F,B
 
 echo javac and google-java-format
-command -v mvn >/dev/null || { echo "run make deps FOR=lint" && exit 1; }
 sh tests/tools/java.sh
 format="java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -jar .build/java/format.jar"
 # shellcheck disable=SC2086 # a command with its options
@@ -38,9 +39,6 @@ unformatted=$(git ls-files -z '*.java' | xargs -0 $format --dry-run)
 [ -z "$unformatted" ] || { printf 'run java -jar .build/java/format.jar --replace on:\n%s\n' "$unformatted" && exit 1; }
 
 echo tsc
-typescript=.build/typescript
-[ -x "$typescript/bin/node" ] || { echo "run make deps FOR=lint" && exit 1; }
 for config in tsconfig.json tsconfig.shared.json; do
-	# bin/tsc works only in an activated conda environment.
-	"$typescript/bin/node" "$typescript/lib/node_modules/typescript/bin/tsc" --project "tests/tools/$config"
+	"$node_bin/tsc" --project "tests/tools/$config"
 done

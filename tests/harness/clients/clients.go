@@ -52,8 +52,8 @@ type Client struct {
 	framework bool
 }
 
-// python is Debian's interpreter, which its redis-py package targets.
-const python = "/usr/bin/python3"
+// debianPython is the interpreter that Debian's redis-py package targets.
+const debianPython = "/usr/bin/python3"
 
 var defaultModes = []Mode{Single, Cluster, Sentinel}
 
@@ -69,12 +69,12 @@ var All = []*Client{
 	{Name: "node-redis", Modes: defaultModes, command: []string{"node", "node-redis.js", "redis"}, probe: npm("redis")},
 	{Name: "bullmq", Modes: []Mode{Single}, command: []string{"node", "bullmq.js", "bullmq"}, probe: npm("bullmq"), framework: true},
 	{
-		Name: "redis-py-4.3", Modes: defaultModes, command: []string{python, "redis_py.py"}, probe: []string{python, "-c", "import redis"},
-		lacks: map[Mode]string{Cluster: "transaction"},
+		Name: "redis-py-4.3", Modes: defaultModes, command: []string{debianPython, "redis_py.py"},
+		probe: []string{debianPython, "-c", "import redis"}, lacks: map[Mode]string{Cluster: "transaction"},
 	},
 	{
-		Name: "redis-py", Modes: defaultModes, command: []string{python, "redis_py.py"}, modules: "python",
-		probe: []string{python, "-c", "import redis; assert redis.VERSION >= (8,)"},
+		Name: "redis-py", Modes: defaultModes, command: []string{"python3", "redis_py.py"}, modules: "python",
+		probe: []string{"python3", "-c", "import redis; assert redis.VERSION >= (8,)"},
 	},
 	{Name: "jedis", Modes: defaultModes, class: "clients.JedisDriver", lacks: map[Mode]string{Cluster: "transaction"}},
 	{Name: "lettuce", Modes: defaultModes, class: "clients.LettuceDriver", lacks: map[Mode]string{Cluster: "transaction"}},

@@ -67,7 +67,7 @@ func (c *Cluster) Addrs() (addrs []string) {
 func (c *Cluster) Client() *redis.ClusterClient {
 	client := redis.NewClusterClient(&redis.ClusterOptions{
 		Addrs: c.Addrs(), TLSConfig: c.Nodes[0].TLS, Password: c.Nodes[0].Password,
-		// By default, go-redis 9.23 keeps dialing a dead leader for a minute; see cmd/docs/clients.md.
+		// Frequent reloads find a new leader sooner, which keeps the tests short.
 		ClusterStateReloadInterval: 250 * time.Millisecond,
 	})
 	c.tb.Cleanup(func() { client.Close() })

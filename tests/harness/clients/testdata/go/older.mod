@@ -1,7 +1,7 @@
 // For go build -modfile: the last go-redis that waits at the address of a dead leader.
 module drivers
 
-go 1.26.0
+go 1.27.0
 
 require github.com/redis/go-redis/v9 v9.23.0
 
