@@ -14,8 +14,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"syscall"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftkv/raftkv/cluster/logstore"
 )
@@ -108,7 +107,7 @@ func (d *Dir) load(nodeID string) error {
 	if err != nil || !fresh {
 		return err
 	}
-	return d.Save(Identity{Format: plainFormat, NodeID: nodeID, UUID: uuid.NewString(), State: Uninitialized})
+	return d.Save(Identity{Format: plainFormat, NodeID: nodeID, UUID: uuid.NewV4().String(), State: Uninitialized})
 }
 
 // inspect reads and validates identity.json, or reports that the directory is empty. It writes

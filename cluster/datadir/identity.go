@@ -9,8 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -176,7 +175,7 @@ func (id Identity) RulesOut(cluster string) bool {
 // never complete. The old UUID moves to Former, so that RulesOut remains true for it.
 func (id Identity) Reset() Identity {
 	return Identity{
-		Format: plainFormat, NodeID: id.NodeID, UUID: uuid.NewString(), State: Uninitialized,
+		Format: plainFormat, NodeID: id.NodeID, UUID: uuid.NewV4().String(), State: Uninitialized,
 		Former: append(slices.Clone(id.Former), id.UUID), LogStore: id.LogStore,
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
@@ -30,7 +30,7 @@ func (r *Recovery) Apply() (string, error) {
 	if r.Unfinished != "" {
 		return r.Report.ClusterID, runSteps("recover", r.archiveSteps(r.Report.id), r.crash)
 	}
-	id := r.newIdentity(uuid.NewString(), recoveredPrefix)
+	id := r.newIdentity(uuid.NewV4().String(), recoveredPrefix)
 	id.Provenance = datadir.NewProvenance("recover", r.Report.ClusterID, r.Report.Last().Index)
 	// The term and vote are carried over, so that the term never decreases.
 	return id.Cluster, r.commit(id, max(r.Report.Term, r.Report.Last().Term), func(stores string) error { return r.writeSnapshot(stores, id) })

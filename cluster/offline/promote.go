@@ -6,8 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
@@ -54,7 +53,7 @@ func (s *Switcher) Promote(p *api.PromoteRequest, state *fsm.Machine) error {
 	if len(r.Risks) > 0 && !p.HasGroups && !p.NoGroups { // a plan without edits has only OtherGroups
 		return errors.New("cross-slot is refuse, so groups may have been added after the end of this node's log; name their learners too, or add --no-other-groups")
 	}
-	id := r.newIdentity(uuid.NewString(), promotedPrefix)
+	id := r.newIdentity(uuid.NewV4().String(), promotedPrefix)
 	members, record := r.promotion(id, p)
 	timeline := r.branch(system.Branch{Cluster: id.Cluster, Cause: system.CausePromote, Time: record.Time, Run: p.Attempt}, members)
 	if err := r.machine.Promote(id.Cluster, members, record, p.HasGroups); err != nil {
@@ -78,7 +77,7 @@ func (r *Recovery) promotion(id datadir.Identity, p *api.PromoteRequest) ([]syst
 	}
 	members := []system.Member{r.firstMember(id)}
 	for _, m := range p.Learners {
-		m.Learner, m.Dir = false, uuid.NewString()
+		m.Learner, m.Dir = false, uuid.NewV4().String()
 		members = append(members, m)
 		record.Pending = append(record.Pending, system.OldMember{ID: m.ID, Raft: m.Raft, Cluster: p.Cluster, Index: record.Index, NewDir: m.Dir})
 	}

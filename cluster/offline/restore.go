@@ -10,8 +10,7 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/keyring"
@@ -87,7 +86,7 @@ func (r *Restore) prepare(nodeID string) error {
 		old = old.Reset()
 	}
 	r.id = datadir.Identity{
-		Format: 1, NodeID: nodeID, UUID: uuid.NewString(), State: datadir.Bootstrapper,
+		Format: 1, NodeID: nodeID, UUID: uuid.NewV4().String(), State: datadir.Bootstrapper,
 		StoresCreated: true, Bootstrapped: true, Former: old.Former,
 	}
 	r.id.Cluster, r.id.StoresIn = r.id.UUID, datadir.RestoredPrefix+r.id.UUID
@@ -110,7 +109,8 @@ func (r *Restore) checkEmpty() error {
 
 func isRestored(name string) bool {
 	id, is := strings.CutPrefix(name, datadir.RestoredPrefix)
-	return is && uuid.Validate(id) == nil
+	_, err := uuid.Parse(id)
+	return is && err == nil
 }
 
 // clean removes the files of a restore attempt. The stores go last, because they prove that the

@@ -10,8 +10,7 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
@@ -226,7 +225,7 @@ func (p *Promoter) Rejoin(cluster, seed string) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.switchLocked(api.Switch{Cluster: cluster, Dir: uuid.NewString(), Seed: seed})
+	return p.switchLocked(api.Switch{Cluster: cluster, Dir: uuid.NewV4().String(), Seed: seed})
 }
 
 // switchLocked passes s to the process, unless the node is switching already. The caller must hold mu.

@@ -7,8 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // File is a complete spool file. It reads the state, which is decrypted if necessary.
@@ -19,7 +18,7 @@ type File struct {
 
 // write creates a spool file with what fill writes. After an error the file is gone.
 func (sp *Spools) write(fill func(io.Writer) error) (*File, error) {
-	name := strings.Replace(Pattern, "*", uuid.NewString(), 1)
+	name := strings.Replace(Pattern, "*", uuid.NewV4().String(), 1)
 	disk, err := sp.cfg.Dir.Root().OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return nil, err
