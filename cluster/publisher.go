@@ -114,8 +114,7 @@ func (p *publisher) inGrace(id string) bool { return p.state.InConfig(id) && p.a
 // backoff waits before reconnecting to the leader.
 func (p *publisher) backoff(why error) {
 	changed, d := p.state.Changed.C(), replica.RetryInterval
-	var refused *transport.HandshakeError
-	if errors.As(why, &refused) { // an older binary; it will refuse until it is upgraded
+	if _, ok := errors.AsType[*transport.HandshakeError](why); ok { // an older binary; it will refuse until it is upgraded
 		d = time.Second
 	}
 	t := time.NewTimer(d)

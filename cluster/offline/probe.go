@@ -89,8 +89,7 @@ func (q *prober) probe(ctx context.Context, addr string) (result probeResult, ok
 		if result.err == nil {
 			result.err = err
 		}
-		var refused *transport.HandshakeError
-		if errors.As(err, &refused) {
+		if refused, ok := errors.AsType[*transport.HandshakeError](err); ok {
 			switch refused.Reason {
 			case transport.RefusedForeign, transport.RefusedPeerCert, transport.RefusedOwnCert: // any TLS server can cause these
 			default:
@@ -108,8 +107,7 @@ func noListener(err error) bool {
 	if !errors.As(err, &failed) || failed.Op != "dial" {
 		return false
 	}
-	var name *net.DNSError
-	if errors.As(err, &name) {
+	if name, ok := errors.AsType[*net.DNSError](err); ok {
 		return name.IsNotFound
 	}
 	for _, localErr := range []error{syscall.ECONNRESET, syscall.ENETUNREACH, syscall.ENETDOWN, syscall.EACCES, syscall.EPERM, syscall.EMFILE, syscall.ENFILE} {

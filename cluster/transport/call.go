@@ -120,8 +120,7 @@ func (t *Transport) dialIntro(ctx context.Context, addr string) (l *link, peer P
 	if l, err = t.dial(ctx, dialRequest{addr: addr, stream: streamIntro}); err == nil {
 		return l, l.peer, nil
 	}
-	var refused *HandshakeError
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*HandshakeError](err); ok {
 		peer = refused.Peer
 	}
 	return nil, peer, err

@@ -70,8 +70,7 @@ func TestErrorPosition(t *testing.T) {
 	} {
 		s.Reset()
 		_, err := s.Run(compile(t, test.script))
-		var e *lua.Error
-		if !errors.As(err, &e) {
+		if e, ok := errors.AsType[*lua.Error](err); !ok {
 			t.Errorf("%q: %v", test.script, err)
 		} else if e.Source != test.source || e.Line != test.line {
 			t.Errorf("%q: %s:%d, want %s:%d", test.script, e.Source, e.Line, test.source, test.line)

@@ -42,8 +42,7 @@ func load(name string, code, rest []byte, api API) (lib *Library, err error) {
 
 // raisedText returns the message of an error raised while loading a library.
 func raisedText(err error) string {
-	var raised *lua.Error
-	if errors.As(err, &raised) {
+	if raised, ok := errors.AsType[*lua.Error](err); ok {
 		if t := raised.Value.Table(); t != nil {
 			text, _ := t.GetString("err").ToString()
 			return text

@@ -199,8 +199,8 @@ func (p *populator) create(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if at := bytes.IndexByte(reply, '-'); at >= 0 { // successful replies are integers, so '-' starts an error
-			line, _, _ := bytes.Cut(reply[at+1:], []byte("\r\n"))
+		if _, after, ok := bytes.Cut(reply, []byte{'-'}); ok { // successful replies are integers, so '-' starts an error
+			line, _, _ := bytes.Cut(after, []byte("\r\n"))
 			return resp.Error(line)
 		}
 	}

@@ -18,8 +18,7 @@ import (
 // Read reads a file and decodes it with Decode. Its errors omit the path, which the caller adds.
 func Read(path string) ([]byte, error) {
 	data, err := uring.Isolated(func() ([]byte, error) { return os.ReadFile(path) })
-	var onPath *fs.PathError
-	if errors.As(err, &onPath) {
+	if onPath, ok := errors.AsType[*fs.PathError](err); ok {
 		return nil, onPath.Err
 	}
 	return Decode(data), err

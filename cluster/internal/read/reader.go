@@ -116,8 +116,7 @@ func (r *Reader) FollowerBarrier(ctx context.Context) (now int64, err error) {
 	for {
 		if r.IsLeader() {
 			now, err = r.LeaderBarrier(ctx)
-			var moved *api.NotLeaderError
-			if !errors.As(err, &moved) {
+			if _, ok := errors.AsType[*api.NotLeaderError](err); !ok {
 				return now, err
 			}
 		}

@@ -491,8 +491,7 @@ func (p *Proposer) ProposeSystem(ctx context.Context, cmds ...entry.Command) err
 // ProposeMarker commits an Audit command. It must be called on the leader.
 func (p *Proposer) ProposeMarker(ctx context.Context, nonce, rebuild string) error {
 	err := p.ProposeSystem(ctx, system.Audit(nonce, rebuild))
-	var moved *api.NotLeaderError
-	if errors.As(err, &moved) {
+	if _, ok := errors.AsType[*api.NotLeaderError](err); ok {
 		return api.ErrNoLeader // makes the caller retry at the new leader
 	}
 	return err

@@ -47,8 +47,7 @@ func (p *process) openNode() (err error) {
 	if errors.Is(err, syscall.EADDRINUSE) || errors.As(err, &netErr) {
 		return explainListen("--raft-addr", p.cfg.RaftAddr, err)
 	}
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		return fmt.Errorf("cannot use data dir %s: %w; fix it, or choose another --data-dir", p.cfg.DataDir, pathErr)
 	}
 	return err

@@ -199,8 +199,7 @@ var valueKinds = map[string]string{
 
 // explain rewrites a kong error as one line that names the origin of the value.
 func (s *resolver) explain(err error) error {
-	var usage usageError
-	if errors.As(err, &usage) {
+	if usage, ok := errors.AsType[usageError](err); ok {
 		return usage // drop kong's prefix, which names an unrelated flag
 	}
 	text := strings.ReplaceAll(err.Error(), "\n", " ")

@@ -74,8 +74,8 @@ func copyUntil(out io.Writer, in *bufio.Reader, mark []byte) error {
 			return err
 		}
 		data, _ := in.Peek(in.Buffered())
-		if end := bytes.Index(data, mark); end >= 0 {
-			_, err := out.Write(data[:end])
+		if before, _, ok := bytes.Cut(data, mark); ok {
+			_, err := out.Write(before)
 			return err
 		}
 		n, err := out.Write(data[:len(data)-len(mark)+1]) // the rest may be the start of mark

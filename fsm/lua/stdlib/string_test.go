@@ -45,8 +45,7 @@ func TestPatternsHitStepLimit(t *testing.T) {
 	state := lua.NewState(lua.Limits{Steps: 1e6, Memory: 1 << 20})
 	f := String(state.Meter).GetString("find").Function()
 	_, err := lua.Invoke(state.Meter, f, lua.StringOf(strings.Repeat("a", 100)), lua.StringOf(strings.Repeat("a*", 50)+"b"))
-	var limit lua.LimitError
-	if !errors.As(err, &limit) {
+	if _, ok := errors.AsType[lua.LimitError](err); !ok {
 		t.Error(err)
 	}
 }
@@ -77,8 +76,7 @@ func TestHugeStringsTakeNoMemory(t *testing.T) {
 		library := String(m)
 		before := allocated()
 		_, err := lua.Invoke(m, library.GetString(call.name).Function(), call.args...)
-		var limit lua.LimitError
-		if !errors.As(err, &limit) {
+		if _, ok := errors.AsType[lua.LimitError](err); !ok {
 			t.Errorf("%s: %v", call.name, err)
 		}
 		if took := allocated() - before; took > 300<<20 {

@@ -89,8 +89,8 @@ func redact(rule string) string {
 	if rule != "" && strings.IndexByte("<>#!", rule[0]) >= 0 {
 		return rule[:1] + "(redacted)"
 	}
-	if strings.HasPrefix(rule, "(") { // only an invalid selector can contain passwords
-		words := strings.Split(strings.TrimPrefix(rule, "("), " ")
+	if after, ok := strings.CutPrefix(rule, "("); ok { // only an invalid selector can contain passwords
+		words := strings.Split(after, " ")
 		for i, w := range words {
 			if w != "" && strings.IndexByte("<>#!", w[0]) >= 0 {
 				words[i] = w[:1] + "(redacted)"

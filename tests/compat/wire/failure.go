@@ -34,8 +34,7 @@ func failf(kind failureKind, format string, args ...any) error {
 func (f *failure) Error() string { return f.text }
 
 func kindOf(err error) failureKind {
-	var f *failure
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*failure](err); ok {
 		return f.kind
 	}
 	return disconnection
