@@ -319,7 +319,7 @@ var owners = []struct {
 	{"github.com/blevesearch/snowballstem", []string{"server/search/text"}},
 	{"github.com/zeebo/xxh3", []string{"server/search/vector", "fsm/types/str", "fsm/types/stream", "tests/support/gen"}},
 	{"golang.org/x/term", []string{"cmd/internal/terminal"}},
-	{"golang.org/x/text", []string{"cmd/internal/terminal", "server/search/text"}},
+	{"golang.org/x/text", []string{"cmd/internal/terminal", "server/search/text", "fsm/document/jsonpath"}},
 	{"golang.org/x/sys", []string{"cluster/**", "cmd/internal/service", "cmd/internal/terminal", "server/conn", "tests/cluster", "tests/harness/bench/peers", "tests/internal/delay"}},
 	{"github.com/alecthomas/kong", []string{"cmd/internal/config"}},
 	{"github.com/goccy/go-yaml", []string{"cmd/internal/config", "tests/monitoring", "tests/packaging"}},

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"regexp"
 	"regexp/syntax"
-	"unicode/utf8"
 
 	"github.com/raftkv/raftkv/fsm/workmem"
 )
@@ -14,6 +13,14 @@ type pattern struct {
 	text     []byte
 	compiled *regexp.Regexp // nil if text is invalid
 	weight   int
+	shifted  bool // see planeShift
+}
+
+func (p *pattern) match(text []byte) bool {
+	if p.shifted && bytes.ContainsFunc(text, isShifted) {
+		return p.compiled.MatchReader(shiftedText{bytes.NewReader(text)})
+	}
+	return p.compiled.Match(text)
 }
 
 const maxCachedPatterns = 8
@@ -21,7 +28,7 @@ const maxCachedPatterns = 8
 // search reports whether text contains a match of expr. As in Redis, an invalid expression matches nothing.
 func (w *walker) search(expr, text []byte) bool {
 	p := w.compile(expr)
-	return p.compiled != nil && w.meter.Spend(8+len(expr)/32+(1+len(text))*(2+p.weight)/2) && p.compiled.Match(text)
+	return p.compiled != nil && w.meter.Spend(8+len(expr)/32+(1+len(text))*(2+p.weight)/2) && p.match(text)
 }
 
 // compile pays for each stage before it runs, because a short expression can be expensive to compile.
@@ -52,7 +59,11 @@ func (w *walker) compile(expr []byte) *pattern {
 	if p.weight > 1000 && !w.meter.Reserve(p.weight*bytesPerInstruction) || !w.meter.Spend(p.weight*stepsPerInstruction) {
 		return p
 	}
-	p.compiled, _ = regexp.Compile(string(expr)) // nil if it is too large
+	source := string(expr)
+	if p.shifted = usesTables(expr); p.shifted && namesNonASCII(expr) {
+		source = shiftExpression(source)
+	}
+	p.compiled, _ = regexp.Compile(source) // nil if it is too large
 	return p
 }
 
@@ -62,7 +73,7 @@ func parseSteps(expr []byte) int {
 	const stepsPerByte, stepsPerClass, stepsPerWideRange = 100, 20_000, 500_000
 	count := func(s string) int { return bytes.Count(expr, []byte(s)) }
 	steps := 200 + stepsPerByte*len(expr) + stepsPerClass*(count(`\p`)+count(`\P`))
-	if count("(?") > count("(?:") && (count(`\x{`) > 0 || utf8.RuneCount(expr) < len(expr)) {
+	if setsFlags(expr) && namesNonASCII(expr) {
 		steps += stepsPerWideRange * count("-")
 	}
 	return steps
