@@ -37,6 +37,7 @@ type key struct {
 
 // Generate returns the content of a key file with one new key, and that key's ID.
 func Generate() (text []byte, id ID, err error) {
+	//lint:ignore SA1019 age before 1.3, as in Debian, cannot decrypt a backup with a post-quantum key
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
 		return nil, "", fmt.Errorf("generate a key: %w", err)

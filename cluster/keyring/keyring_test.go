@@ -44,6 +44,7 @@ func TestParse(t *testing.T) {
 		t.Errorf("formatting reveals a key: %s", got)
 	}
 
+	//lint:ignore SA1019 Generate makes this kind of key
 	identity := must(age.GenerateX25519Identity())
 	secret := identity.String()
 	for _, tc := range []struct{ text, want string }{
@@ -103,6 +104,7 @@ func TestDamagedNameIsNoMissingKey(t *testing.T) {
 }
 
 func TestStreamFromAge(t *testing.T) {
+	//lint:ignore SA1019 Generate makes this kind of key
 	identity := must(age.GenerateX25519Identity())
 	other, _ := generate(t)
 	var file bytes.Buffer

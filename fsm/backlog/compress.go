@@ -28,6 +28,7 @@ func (j *Backlog) Compress() (step func() (freed int, more bool)) {
 		if !ok {
 			return 0, false
 		}
+		//lint:ignore SA1019 snapshots need S2 anyway, and one compressor is enough
 		if small := s2.EncodeBetter(buf, plain[:]); len(small) <= maxCompressed {
 			return j.replace(pos, bytes.Clone(small)), true
 		}

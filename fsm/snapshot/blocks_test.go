@@ -1,3 +1,5 @@
+//lint:file-ignore SA1019 S2 is part of the stored format
+
 package snapshot
 
 import (

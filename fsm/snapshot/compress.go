@@ -31,6 +31,7 @@ func (z *compressor) compress(payload []byte) []byte {
 	if z.buf == nil {
 		z.buf = make([]byte, chunkHeaderSize+s2.MaxEncodedLen(chunkPayload))
 	}
+	//lint:ignore SA1019 S2 is part of the stored format
 	size := len(s2.Encode(z.buf[chunkHeaderSize:], payload)) // in place, because buf is large enough
 	if size > len(payload)-len(payload)/4 {
 		z.skip, z.backoff = z.backoff, min(2*z.backoff+1, maxSkip)

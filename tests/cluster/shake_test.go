@@ -54,9 +54,9 @@ func shakeScans(t *testing.T, from, to *redis.Client) {
 		}
 		proc.Must(t, source.Select(ctx, db).Err())
 		proc.Must(t, target.Select(ctx, db).Err())
-		for keys := source.Scan(ctx, 0, "", 1).Iterator(); keys.Next(ctx); {
-			payload, ttl := source.Dump(ctx, keys.Val()).Val(), source.PTTL(ctx, keys.Val()).Val()
-			proc.Must(t, target.RestoreReplace(ctx, keys.Val(), max(ttl, 0), payload).Err())
+		for key := range source.Scan(ctx, 0, "", 1).Iterator().Vals(ctx) {
+			payload, ttl := source.Dump(ctx, key).Val(), source.PTTL(ctx, key).Val()
+			proc.Must(t, target.RestoreReplace(ctx, key, max(ttl, 0), payload).Err())
 		}
 	}
 }

@@ -187,8 +187,7 @@ func content(t *testing.T, addrs ...string) map[string]string {
 				continue
 			}
 			c := client(t, addr, db)
-			for keys := c.Scan(ctx, 0, "", 1000).Iterator(); keys.Next(ctx); {
-				key := keys.Val()
+			for key := range c.Scan(ctx, 0, "", 1000).Iterator().Vals(ctx) {
 				all[fmt.Sprint(db, " ", key)] = fmt.Sprint(value(c, key), " ", int((c.PTTL(ctx, key).Val()+24*time.Hour)/(24*time.Hour)))
 			}
 		}

@@ -14,7 +14,7 @@ func TestCommandsForEachMasterWhileSlotsMove(t *testing.T) {
 	const keys, clientWork = 3000, 300 * time.Millisecond // long enough for a move
 	for name, count := range map[string]func(*proc.Node) int{
 		"SCAN": func(n *proc.Node) (seen int) {
-			for it := n.Client().Scan(ctx, 0, "", 100).Iterator(); it.Next(ctx); {
+			for range n.Client().Scan(ctx, 0, "", 100).Iterator().Vals(ctx) {
 				seen++
 			}
 			return seen

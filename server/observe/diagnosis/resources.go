@@ -130,7 +130,7 @@ func (r *Report) checkMemory() {
 		strings.HasPrefix(mem.Policy, "volatile-") && full > 1 && evicted == 0: // no key has a TTL
 		f.Severity, f.Cause = Warning, f.Cause+": writes are rejected with OOM."
 	case evicted > 0:
-		f.Cause += fmt.Sprintf(": %s is evicting %s keys a second.", mem.Policy, humanize.CommafWithDigits(evicted, 1))
+		f.Cause += fmt.Sprintf(": %s is evicting %s keys a second.", mem.Policy, formatRate(evicted))
 		f.Next = "Nothing, if this is a cache. Otherwise raise maxmemory."
 	case !evicts && full >= nearlyFull:
 		f.Cause += ": writes will soon be rejected with OOM."
@@ -195,7 +195,7 @@ func (r *Report) checkMemoryLimits(leader Memory, rejected, evicted float64) boo
 	case cache && mem.Critical:
 		f.Cause += ": writes are slowed."
 	case cache && evicted > 0 && mem.CacheSize != 0 && nears(mem.CacheSize):
-		f.Cause += fmt.Sprintf(": %s is evicting %s keys a second.", leader.Policy, humanize.CommafWithDigits(evicted, 1))
+		f.Cause += fmt.Sprintf(": %s is evicting %s keys a second.", leader.Policy, formatRate(evicted))
 	case cache:
 		return false
 	case mem.Room < 0:
@@ -354,4 +354,9 @@ func list(items []string) string {
 		return strings.Join(items, "")
 	}
 	return strings.Join(items[:last], ", ") + " and " + items[last]
+}
+
+// formatRate returns a rate with at most one decimal, such as "1,200" or "0.5".
+func formatRate(rate float64) string {
+	return strings.TrimSuffix(humanize.CommafWithDigits(rate, 1), ".0")
 }
