@@ -20,6 +20,7 @@ export function clients({ signal, cluster }) {
   const totals = h('dl.stats.card');
   const list = h('div', loading());
   const filter = input('', { type: 'search', placeholder: 'Filter', 'aria-label': 'Filter clients', oninput: render });
+  /** @type {ReturnType<typeof parse>[] | null} */
   let all = null;
   let order = 'Newest';
 

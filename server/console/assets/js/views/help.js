@@ -8,6 +8,7 @@ import { badge, empty, failure, loading } from '../ui.js';
 /** commandHelp returns {el, show, complete, blocks}. choose receives a command that the user picks. */
 export function commandHelp(state, choose) {
   const body = h('.help-body', loading());
+  /** @type {Map<string, any> | null} */
   let docs = null;
   let typed = '';
   const words = (text) => text.trimStart().toUpperCase().split(/\s+/);

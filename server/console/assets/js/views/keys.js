@@ -25,6 +25,7 @@ const typeOption = (type) => h('option', { value: type }, typeLabel(type));
 export function keys(context) {
   const { state, onQuery } = context;
   state.db ??= 0;
+  /** @type {string | null} */
   let selected = null;
   const detail = h('section.card.key-detail', { tabindex: -1, 'aria-label': 'Selected key' });
   const rows = h('.key-rows', { onkeydown: moveFocus });

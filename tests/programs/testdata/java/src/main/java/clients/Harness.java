@@ -47,15 +47,14 @@ public final class Harness {
 
   /** Calls write with each number that the harness sends, and prints the result. */
   static void serve(Consumer<String> write) throws IOException {
-    listen(
-        number -> {
-          try {
-            write.accept(number);
-            say("ok");
-          } catch (RuntimeException e) {
-            sayError(e);
-          }
-        });
+    listen(number -> {
+      try {
+        write.accept(number);
+        say("ok");
+      } catch (RuntimeException e) {
+        sayError(e);
+      }
+    });
   }
 
   static void sayError(Exception e) {

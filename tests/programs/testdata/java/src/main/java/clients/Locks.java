@@ -44,20 +44,19 @@ public final class Locks {
     }
     var noRetry = target.redisson(servers -> servers.setRetryAttempts(0));
     var tasks = new Tasks(target, clients[0], clients[1]);
-    Harness.listen(
-        command -> {
-          switch (command) {
-            case "start" -> {
-              tasks.start();
-              for (var client : clients) {
-                compete(client, noRetry, target);
-              }
-            }
-            case "round" -> ROUND.incrementAndGet();
-            case "drain" -> tasks.drain();
-            default -> throw new IllegalArgumentException(command);
+    Harness.listen(command -> {
+      switch (command) {
+        case "start" -> {
+          tasks.start();
+          for (var client : clients) {
+            compete(client, noRetry, target);
           }
-        });
+        }
+        case "round" -> ROUND.incrementAndGet();
+        case "drain" -> tasks.drain();
+        default -> throw new IllegalArgumentException(command);
+      }
+    });
   }
 
   private static void compete(RedissonClient client, RedissonClient noRetry, Target target) {

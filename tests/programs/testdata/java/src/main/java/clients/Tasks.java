@@ -51,15 +51,14 @@ final class Tasks {
   private void consumeQueue(RedissonClient client) {
     var queue = client.<Long>getBlockingQueue(target.key("queue"));
     var taken = client.<Long>getQueue(target.key("taken"));
-    Loop.start(
-        () -> {
-          do {
-            for (Long id : taken.readAll()) {
-              say("done", "RBlockingQueue", id);
-              taken.remove(id);
-            }
-          } while (queue.pollLastAndOfferFirstTo(taken.getName(), 1, SECONDS) != null);
-        });
+    Loop.start(() -> {
+      do {
+        for (Long id : taken.readAll()) {
+          say("done", "RBlockingQueue", id);
+          taken.remove(id);
+        }
+      } while (queue.pollLastAndOfferFirstTo(taken.getName(), 1, SECONDS) != null);
+    });
   }
 
   private void startTopic() {
@@ -81,14 +80,13 @@ final class Tasks {
 
   private void produce(String kind, LongConsumer send) {
     var ids = new AtomicLong();
-    Loop.start(
-        () -> {
-          if (!draining) {
-            long id = ids.incrementAndGet();
-            send.accept(id);
-            say("sent", kind, id);
-          }
-        });
+    Loop.start(() -> {
+      if (!draining) {
+        long id = ids.incrementAndGet();
+        send.accept(id);
+        say("sent", kind, id);
+      }
+    });
   }
 
   /** A task for the executor. */

@@ -155,11 +155,10 @@ final class JedisApp {
           }
         };
     var subscriber =
-        inBackground(
-            () -> {
-              jedis.subscribe(listener, "news");
-              return null;
-            });
+        inBackground(() -> {
+          jedis.subscribe(listener, "news");
+          return null;
+        });
     expect(next(events), "subscribed");
     jedis.publish("news", "hello");
     expect(next(events), "hello");

@@ -69,9 +69,8 @@ final class RedissonApp {
 
     String[] nodes =
         target.addresses().stream()
-            .map(
-                address ->
-                    address.getScheme() + "://" + address.getHost() + ":" + address.getPort())
+            .map(address ->
+                address.getScheme() + "://" + address.getHost() + ":" + address.getPort())
             .toArray(String[]::new);
     var servers =
         switch (target.mode()) {

@@ -15,22 +15,21 @@ import org.springframework.context.annotation.Import;
 @Import({SpringData.class, SpringSessions.class})
 class SpringApp {
   public static void main(String[] args) {
-    Checks.program(
-        () -> {
-          var application = new SpringApplication(SpringApp.class);
-          application.setDefaultProperties(
-              Map.of(
-                  "server.address",
-                  "127.0.0.1",
-                  "server.port",
-                  "0",
-                  "spring.data.redis.timeout",
-                  Checks.TIMEOUT_SECONDS + "s",
-                  "spring.main.banner-mode",
-                  "off"));
-          var context = application.run(args);
-          context.getBean(SpringData.class).run();
-          context.getBean(SpringSessions.class).run();
-        });
+    Checks.program(() -> {
+      var application = new SpringApplication(SpringApp.class);
+      application.setDefaultProperties(
+          Map.of(
+              "server.address",
+              "127.0.0.1",
+              "server.port",
+              "0",
+              "spring.data.redis.timeout",
+              Checks.TIMEOUT_SECONDS + "s",
+              "spring.main.banner-mode",
+              "off"));
+      var context = application.run(args);
+      context.getBean(SpringData.class).run();
+      context.getBean(SpringSessions.class).run();
+    });
   }
 }

@@ -82,13 +82,12 @@ final class SpringData {
   private void pipeline() {
     var replies =
         redis.executePipelined(
-            session(
-                () -> {
-                  for (int i = 0; i < KEYS; i++) {
-                    redis.opsForValue().increment("page:" + i, i);
-                  }
-                  return null;
-                }));
+            session(() -> {
+              for (int i = 0; i < KEYS; i++) {
+                redis.opsForValue().increment("page:" + i, i);
+              }
+              return null;
+            }));
     for (int i = 0; i < KEYS; i++) {
       expect(replies.get(i), (long) i);
     }
@@ -97,14 +96,13 @@ final class SpringData {
   private void transaction() {
     var replies =
         redis.execute(
-            session(
-                () -> {
-                  redis.watch("{account}:from");
-                  redis.multi();
-                  redis.opsForValue().decrement("{account}:from", 5);
-                  redis.opsForValue().increment("{account}:to", 5);
-                  return redis.exec();
-                }));
+            session(() -> {
+              redis.watch("{account}:from");
+              redis.multi();
+              redis.opsForValue().decrement("{account}:from", 5);
+              redis.opsForValue().increment("{account}:to", 5);
+              return redis.exec();
+            }));
     expect(replies, List.of(-5L, 5L));
   }
 
