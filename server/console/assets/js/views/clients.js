@@ -20,7 +20,7 @@ export function clients({ signal, cluster }) {
   const totals = h('dl.stats.card');
   const list = h('div', loading());
   const filter = input('', { type: 'search', placeholder: 'Filter', 'aria-label': 'Filter clients', oninput: render });
-  /** @type {ReturnType<typeof parse>[] | null} */
+  /** @type {Record<string, any>[] | null} */
   let all = null;
   let order = 'Newest';
 
@@ -40,7 +40,8 @@ export function clients({ signal, cluster }) {
     const node = (c) => cluster.report?.members.find((m) => m.resp === c.laddr)?.id ?? (c.laddr === 'pipe' ? 'over HTTP' : c.laddr);
     const wanted = filter.value.toLowerCase();
     const matching = all.filter((c) => `${c.line} ${node(c)} ${states(c)}`.toLowerCase().includes(wanted)).sort(orders[order]);
-    const having = (flag) => format.count(all.filter((c) => c.flags.includes(flag)).length);
+    const flags = all.map((c) => c.flags);
+    const having = (flag) => format.count(flags.filter((f) => f.includes(flag)).length);
     patch(totals, stat('Connected', format.count(all.length)), stat('Blocked', having('b')), stat('Subscribers', having('P')),
       stat('Buffers', format.size(format.sum(all, (c) => Number(c['tot-mem'])))));
     patch(list, matching.length ? wideTable('Clients', columns(node, kill), matching.slice(0, maxRows)) : empty('plug', all.length ? 'No client matches' : 'No clients are connected'),
