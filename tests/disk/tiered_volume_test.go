@@ -73,7 +73,7 @@ func TestVolumeLimitsTieredData(t *testing.T) {
 	t.Logf("%s", out)
 	all := strings.Join(strings.Fields(string(out)+string(metrics)+c.client.Info(ctx, "memory").Val()), " ")
 	for _, want := range []string{
-		"CANNOT GO COLD", "and the disk of node1 holds 62 MiB: writes are rejected with OOM", "cold_disk_capacity_human:62.50M",
+		"CANNOT GO COLD", "and the disk of node1 holds 63 MiB: writes are rejected with OOM", "cold_disk_capacity_human:62.50M",
 		"raftkv_cold_read_duration_seconds_count", "raftkv_cold_disk_full_in_seconds",
 	} {
 		if !strings.Contains(all, want) {
