@@ -32,7 +32,7 @@ type Hnswlib struct {
 // StartHnswlib compiles hnswlib for this CPU, and starts it with its files in dir. Canceling ctx kills it.
 func StartHnswlib(ctx context.Context, dir string, d *Dataset) (*Hnswlib, error) {
 	driver, data := filepath.Join(dir, "hnswlib"), filepath.Join(dir, "vectors")
-	compile := exec.CommandContext(ctx, "g++", "-O3", "-march=native", "-ffast-math", "-o", driver, "-x", "c++", "-")
+	compile := exec.CommandContext(ctx, "g++", "-std=c++23", "-O3", "-march=native", "-ffast-math", "-o", driver, "-x", "c++", "-")
 	compile.Stdin = strings.NewReader(driverSource)
 	if out, err := compile.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("compiling hnswlib, which make deps FOR=bench installs: %w: %s", err, out)
