@@ -85,7 +85,7 @@ func (e *Effects) FirstWritten() Written { return e.written[0] }
 func (e *Effects) EachWritten(yield func(Written) bool) {
 	for i, w := range e.written {
 		if i == maxWritten-1 && e.packed != nil {
-			for tag, key := range e.packed.all {
+			for tag, key := range taggedKeys(e.packed) {
 				if !yield(Written{tag.db, key, tag.of}) {
 					return
 				}
@@ -308,7 +308,7 @@ func (e *Effects) packLast() {
 		e.packed, e.overflowed = new(keyList[writtenTag]), true
 	}
 	last := e.written[maxWritten-1]
-	e.packed.add(writtenTag{last.DB, last.Type}, last.Key)
+	appendKey(e.packed, writtenTag{last.DB, last.Type}, last.Key)
 	e.written = e.written[:maxWritten-1]
 }
 

@@ -73,8 +73,8 @@ func (e *Events) Take(fn func([]Event, []Notification)) {
 
 // takeMany is Take for lists that are too large to retain.
 func (e *Events) takeMany(fn func([]Event, []Notification)) {
-	e.list.drain(func(batch []Event) { fn(batch, nil) })
-	e.notified.drain(func(batch []Notification) { fn(nil, batch) })
+	drainEvents(&e.list, func(batch []Event) { fn(batch, nil) })
+	drainEvents(&e.notified, func(batch []Notification) { fn(nil, batch) })
 	e.keys = nil
 }
 
@@ -94,14 +94,14 @@ func (e *Events) add(kind Kind, db int, key []byte) {
 // packEvents makes room for an event.
 func (e *Events) packEvents() {
 	if len(e.list.tail) == eventBatch {
-		e.list.pack()
+		packEvents(&e.list)
 		e.keys = nil
 	}
 }
 
 func (e *Events) notify(class Class, event string, db int, key []byte) {
 	if len(e.notified.tail) == eventBatch {
-		e.notified.pack()
+		packEvents(&e.notified)
 		e.keys = nil
 	}
 	n := Notification{Class: class, Event: event, DB: db, Key: e.clone(key), Client: e.Client}

@@ -6,7 +6,8 @@ import "iter"
 const eventBatch = 16384
 
 // An eventList holds the events or the notifications of a log entry. It packs each full batch, because one
-// command can have a million keys.
+// command can have a million keys. It has functions instead of methods, because Go would compile the methods of a
+// generic type again in every package that can reach a Space.
 type eventList[T packable[T]] struct {
 	packed []packedEvents
 	tail   []T // follows packed; at most eventBatch
@@ -34,14 +35,14 @@ type packedEvents struct {
 	fields []iter.Seq[[]byte] // by position in the batch; nil if no item has fields
 }
 
-func (l *eventList[T]) len() int { return len(l.packed)*eventBatch + len(l.tail) }
+func countEvents[T packable[T]](l *eventList[T]) int { return len(l.packed)*eventBatch + len(l.tail) }
 
-// pack empties tail, which must be full.
-func (l *eventList[T]) pack() {
+// packEvents empties l.tail, which must be full.
+func packEvents[T packable[T]](l *eventList[T]) {
 	var p packedEvents
 	for i, item := range l.tail {
 		tag, key, fields := item.parts()
-		if p.keys.add(tag, key); fields != nil {
+		if appendKey(&p.keys, tag, key); fields != nil {
 			if p.fields == nil {
 				p.fields = make([]iter.Seq[[]byte], eventBatch)
 			}
@@ -51,11 +52,11 @@ func (l *eventList[T]) pack() {
 	l.packed, l.tail = append(l.packed, p), truncate(l.tail, 0)
 }
 
-// unpack appends the batch at index i to list.
-func (l *eventList[T]) unpack(list []T, i int) []T {
+// unpackEvents appends the batch at index i of l to list.
+func unpackEvents[T packable[T]](l *eventList[T], list []T, i int) []T {
 	var zero T
 	p, start := &l.packed[i], len(list)
-	for tag, key := range p.keys.all {
+	for tag, key := range taggedKeys(&p.keys) {
 		var fields iter.Seq[[]byte]
 		if p.fields != nil {
 			fields = p.fields[len(list)-start]
@@ -65,20 +66,20 @@ func (l *eventList[T]) unpack(list []T, i int) []T {
 	return list
 }
 
-// truncate keeps the first n items.
-func (l *eventList[T]) truncate(n int) {
+// truncateEvents keeps the first n items of l.
+func truncateEvents[T packable[T]](l *eventList[T], n int) {
 	if i := n / eventBatch; i < len(l.packed) {
-		l.tail = l.unpack(l.tail[:0], i)
+		l.tail = unpackEvents(l, l.tail[:0], i)
 		l.packed = truncate(l.packed, i)
 	}
 	l.tail = truncate(l.tail, n-len(l.packed)*eventBatch)
 }
 
-// drain calls fn with each batch, and empties l.
-func (l *eventList[T]) drain(fn func([]T)) {
+// drainEvents calls fn with each batch, and empties l.
+func drainEvents[T packable[T]](l *eventList[T], fn func([]T)) {
 	var batch []T
 	for i := range l.packed {
-		batch = l.unpack(batch[:0], i)
+		batch = unpackEvents(l, batch[:0], i)
 		l.packed[i] = packedEvents{}
 		fn(batch)
 	}

@@ -23,12 +23,12 @@ func TestEventsSurvivePacking(t *testing.T) {
 			}
 			want = append(want, next)
 		}
-		e.list.truncate(keep)
+		truncateEvents(&e.list, keep)
 		e.Take(func(list []Event, _ []Notification) { got = append(got, list...) })
 		if !slices.EqualFunc(got, want[:keep], func(a, b Event) bool { return reflect.DeepEqual(a, b) }) {
 			t.Errorf("got %d events that differ from the first %d", len(got), keep)
 		}
-		if n := e.list.len(); n != 0 {
+		if n := countEvents(&e.list); n != 0 {
 			t.Errorf("%d events are left after Take", n)
 		}
 	}

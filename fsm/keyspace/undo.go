@@ -37,10 +37,10 @@ func (s *Space) Begin() {
 		b.signals = len(s.signals.list)
 	}
 	if s.events != nil {
-		b.events = s.events.list.len()
+		b.events = countEvents(&s.events.list)
 	}
 	if s.notified != nil {
-		b.notified = s.notified.notified.len()
+		b.notified = countEvents(&s.notified.notified)
 	}
 }
 
@@ -65,10 +65,10 @@ func (s *Space) Undo() {
 		s.signals.list = truncate(s.signals.list, b.signals)
 	}
 	if s.events != nil {
-		s.events.list.truncate(b.events)
+		truncateEvents(&s.events.list, b.events)
 	}
 	if s.notified != nil {
-		s.notified.notified.truncate(b.notified)
+		truncateEvents(&s.notified.notified, b.notified)
 	}
 }
 

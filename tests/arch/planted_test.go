@@ -44,6 +44,8 @@ func TestPlanted(t *testing.T) {
 		{"a tool may", Output, "cmd/internal/top/x.go", body("top", `os.Stderr.WriteString("x")`), ""},
 		{"no field is a generic tree", Generics, "fsm/x.go", body("fsm", `type x struct{ t *btree.Set[int] }`), "large generic type"},
 		{"a function may create one", Generics, "fsm/x.go", body("fsm", `_ = new(btree.Set[int])`), ""},
+		{"the keyspace has no generic methods", Generics, "fsm/keyspace/x.go", "package keyspace\nfunc (l *list[T]) add() {}", "make it a function"},
+		{"it may have generic functions", Generics, "fsm/keyspace/x.go", "package keyspace\nfunc add[T any](l *list[T]) {}", ""},
 		{"server must not import cluster", Imports, "server/x.go", imports("server", ours("cluster")), "server must not import cluster"},
 		{"cluster must not import server", Imports, "cluster/x.go", imports("cluster", ours("server")), "cluster must not import server"},
 		{"server must not encode entries", Imports, "server/x.go", imports("server", ours("fsm/entry")), "must not import fsm/entry"},
