@@ -38,13 +38,15 @@ func (c *Command) Accepts(argc int) bool {
 }
 
 // Resolve validates the declaration and fills in the derived fields Arity, ID and each subcommand's
-// Container. It is idempotent.
+// Container. It is idempotent, and checks the syntax only the first time.
 func (c *Command) Resolve() error {
 	if c.Name == "" || len(c.Name) > maxName {
 		return fmt.Errorf("name must be 1 to %d characters long", maxName)
 	}
-	if _, err := ParseSyntax(c.Syntax); err != nil {
-		return fmt.Errorf("invalid syntax %q: %w", c.Syntax, err)
+	if c.ID == 0 { // a declaration is in several tables, and parsing is most of the cost of building one
+		if _, err := ParseSyntax(c.Syntax); err != nil {
+			return fmt.Errorf("invalid syntax %q: %w", c.Syntax, err)
+		}
 	}
 	for i := range c.Subcommands {
 		sub := &c.Subcommands[i]
