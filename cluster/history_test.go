@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // forkedTrio is a trio whose first two voters were rolled back after all three had committed "abandoned".
@@ -65,25 +67,25 @@ func (f *forkedTrio) checkFound(t *testing.T) {
 	}
 }
 
+// The lengths of the two lists are coprime, so 4 cases use every value, and 12 use every combination.
 func TestForkIsFound(t *testing.T) {
 	t.Parallel()
-	for _, terms := range []int{-2, 0, 2} {
-		for _, compacts := range []string{"neither", "the third voter", "the leader", "both"} {
-			t.Run(fmt.Sprintf("%+d terms, %s compacts", terms, compacts), simulated(func(t *testing.T) {
-				f := newForkedTrio(t, compacts == "the third voter" || compacts == "both")
-				rerun(t, f.pair...)
-				raiseTerm(t, f.pair, f.term+uint64(terms))
-				for i := range 40 {
-					writeEverywhere(t, f.pair, fmt.Sprint("SET key ", i))
-				}
-				if compacts == "the leader" || compacts == "both" {
-					compact(t, f.pair[0])
-					compact(t, f.pair[1])
-				}
-				rerun(t, f.third)
-				f.checkFound(t)
-			}))
-		}
+	for n := range tier.Size(4, 12) {
+		terms, compacts := []int{-2, 0, 2}[n%3], []string{"neither", "the third voter", "the leader", "both"}[n%4]
+		t.Run(fmt.Sprintf("%+d terms, %s compacts", terms, compacts), simulated(func(t *testing.T) {
+			f := newForkedTrio(t, compacts == "the third voter" || compacts == "both")
+			rerun(t, f.pair...)
+			raiseTerm(t, f.pair, f.term+uint64(terms))
+			for i := range 40 {
+				writeEverywhere(t, f.pair, fmt.Sprint("SET key ", i))
+			}
+			if compacts == "the leader" || compacts == "both" {
+				compact(t, f.pair[0])
+				compact(t, f.pair[1])
+			}
+			rerun(t, f.third)
+			f.checkFound(t)
+		}))
 	}
 }
 

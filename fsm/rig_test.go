@@ -28,14 +28,17 @@ func newRig(t testing.TB) *rig {
 	return r
 }
 
-// words splits a line into arguments; "" stands for an empty argument.
+// words splits a line at its spaces into arguments; "" stands for an empty argument.
 func words(line string) [][]byte {
 	var args [][]byte
-	for word := range strings.FieldsSeq(line) {
-		if word == `""` {
-			word = ""
+	for word := range strings.SplitSeq(line, " ") { // strings.Fields is far slower on long values
+		switch word {
+		case "":
+		case `""`:
+			args = append(args, []byte{})
+		default:
+			args = append(args, []byte(word))
 		}
-		args = append(args, []byte(word))
 	}
 	return args
 }

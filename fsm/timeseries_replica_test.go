@@ -10,11 +10,12 @@ import (
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/permission"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // A node that reloads its snapshot before each entry has the same replies and prices as one that emits effects and never reloads.
 func TestSeriesSurviveReloads(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range tier.Size[uint64](3, 100) {
 		leader, follower, rng := newRig(t), newRig(t), rand.New(rand.NewPCG(seed, 1))
 		leader.m.EnableBacklog(1 << 20)
 		snap, feed, err := leader.m.Follow(backlog.Options{})

@@ -111,9 +111,15 @@ func situationsOf(call string) (list []situation) {
 	return list
 }
 
-// TestPlacement runs the first command of each class in every situation. It runs the other commands in a sample of the
-// situations, or in all of them in the nightly tier.
+// TestPlacement runs each command in a sample of the situations, or in all of them in the nightly tier.
 func TestPlacement(t *testing.T) {
+	checkPlacement(t, func(i int, all []situation) []situation {
+		return tier.Sample(13, slices.Concat(all[i%len(all):], all[:i%len(all)]))
+	})
+}
+
+// checkPlacement compares the commands with the table. choose selects the situations for the ith command of a class.
+func checkPlacement(t *testing.T, choose func(i int, all []situation) []situation) {
 	t.Parallel()
 	rigs := make(map[string]*placementRig)
 	for _, c := range placementClusters {
@@ -132,15 +138,12 @@ func TestPlacement(t *testing.T) {
 		names := strings.Split(strings.Join(strings.Fields(heading), " "), ", ")
 		want := parsePlacement("@ " + table)
 		for i, name := range names {
-			call, situations := calls[name], situationsOf(calls[name])
+			call := calls[name]
 			if delete(calls, name); call == "" {
 				t.Errorf("%s is in the table, but not declared", name)
 				continue
 			}
-			if i > 0 {
-				situations = tier.Sample(13, slices.Concat(situations[i%len(situations):], situations[:i%len(situations)]))
-			}
-			for _, s := range situations {
+			for _, s := range choose(i, situationsOf(call)) {
 				if got := rigs[s.cluster].place(call, s); got != want[s.String()] {
 					t.Errorf("%s in %v: got\n%swant\n%s", call, s, got, want[s.String()])
 				}

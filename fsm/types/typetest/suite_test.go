@@ -27,7 +27,6 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/support/gen"
-	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 func TestEveryType(t *testing.T) {
@@ -40,8 +39,8 @@ func TestEveryType(t *testing.T) {
 	}
 }
 
-// sizes are the numbers of members that each check uses. They cover the small and large forms of every type.
-var sizes = []int{1, 20, tier.Size(1000, 10_000)}
+// sizes are the numbers of members that each check uses. TestEveryTypeWithManyMembers covers the largest forms.
+var sizes = []int{1, 20, 150}
 
 var checks = []struct {
 	name string

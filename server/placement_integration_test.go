@@ -1,0 +1,15 @@
+//go:build integration
+
+package server
+
+import "testing"
+
+// TestPlacementOfEachClass runs the first command of each class in every situation.
+func TestPlacementOfEachClass(t *testing.T) {
+	checkPlacement(t, func(i int, all []situation) []situation {
+		if i > 0 {
+			return nil
+		}
+		return all
+	})
+}
