@@ -4,14 +4,14 @@ export GO ?= go
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false
 COMMIT := $(shell git describe --always --dirty --abbrev=12 2>/dev/null || echo unknown)
 LDFLAGS := -w -X github.com/raftkv/raftkv/cmd/internal/config.commit=$(COMMIT)
-TEST := $(GO) tool -modfile="$(CURDIR)/tests/tools/go.mod" gotestsum --format-hide-empty-pkg --
+TEST := $(GO) tool -modfile="$(CURDIR)/tests/tools/go.mod" gotestsum --format-hide-empty-pkg -- -toolexec="sh \"$(CURDIR)/tests/tools/toolexec.sh\""
 LONG_TEST := $(GO) test -tags integration,nightly -count=1 -timeout 2h -v
 TAGGED := sh "$(CURDIR)/tests/tools/tagged.sh"
 # These repeat one sequence of file operations for each point of failure; make test runs them.
 CRASH_MATRICES := TestMigrate|TestRecoverCrashes|TestSegmentsCrashAtEveryStep|TestSegmentsCrashEncrypted|TestSegmentsCrashInRekey|TestEveryBitFlipIsFound|TestDamagedPages
 RACE_SKIP = $(CRASH_MATRICES)|$(shell grep '^Test' tests/tools/slow-in-race.txt | paste -sd '|' -)
 # Tests of real nodes mostly wait. The slowest start first, and a small machine gets extra jobs to use that time.
-SLOWEST := ./fsm ./cluster ./tests/cluster
+SLOWEST := ./fsm ./cluster ./tests/cluster ./server ./tests/security ./tests/sharding
 MIN_JOBS := $(if $(filter 1 2 3,$(shell getconf _NPROCESSORS_ONLN)),-p 4)
 # The programs of the harness module run in the repository's root, so that relative paths work.
 HARNESS = $(GO) build -C tests/harness -o ../../.build/bin/$@ ./$(1) && .build/bin/$@
