@@ -8,20 +8,25 @@ import (
 // largeGenerics lists the libraries whose generic types have many methods.
 var largeGenerics = []string{"btree", "rtree"}
 
-// Generics reports struct fields of a large generic type, and methods of the keyspace's own generic types. Go compiles
-// the methods of a generic type again in every package that can reach it, which for the keyspace is a hundred packages.
+const keyspacePackage = "fsm/keyspace"
+
+// Generics reports struct fields of a large generic type, and the keyspace's fields of its own generic types that have
+// methods. Go compiles the methods of a generic type again in every package that can reach the field, which for the
+// state machine is a hundred packages.
 func Generics(t *Tree) []Violation {
 	var found []Violation
+	withMethods := genericReceivers(t, keyspacePackage)
 	for _, f := range t.Files {
-		ast.Inspect(f.AST, func(n ast.Node) bool {
-			if s, ok := n.(*ast.StructType); ok && !f.Test && usesLargeGeneric(s) {
+		for n := range ast.Preorder(f.AST) {
+			s, ok := n.(*ast.StructType)
+			switch {
+			case !ok || f.Test:
+			case usesLargeGeneric(s):
 				found = append(found, f.violation(s, "a field has a large generic type: put it behind an interface"))
+			case f.Package == keyspacePackage && slices.ContainsFunc(genericTypes(s), func(name string) bool { return withMethods[name] }):
+				found = append(found, f.violation(s, "a field has a generic type with methods: make them functions"))
 			}
-			if fn, ok := n.(*ast.FuncDecl); ok && !f.Test && f.Package == "fsm/keyspace" && hasGenericReceiver(fn) {
-				found = append(found, f.violation(fn, "a generic type of the keyspace has a method: make it a function"))
-			}
-			return true
-		})
+		}
 	}
 	return found
 }
@@ -37,15 +42,34 @@ func usesLargeGeneric(s *ast.StructType) bool {
 	return false
 }
 
-func hasGenericReceiver(fn *ast.FuncDecl) bool {
-	if fn.Recv == nil {
-		return false
-	}
-	for n := range ast.Preorder(fn.Recv) {
-		switch n.(type) {
-		case *ast.IndexExpr, *ast.IndexListExpr:
-			return true
+// genericReceivers returns the names of a package's generic types that have methods.
+func genericReceivers(t *Tree, pkg string) map[string]bool {
+	names := make(map[string]bool)
+	for _, f := range t.Files {
+		for _, decl := range f.AST.Decls {
+			if fn, ok := decl.(*ast.FuncDecl); ok && f.Package == pkg && !f.Test && fn.Recv != nil {
+				for _, name := range genericTypes(fn.Recv) {
+					names[name] = true
+				}
+			}
 		}
 	}
-	return false
+	return names
+}
+
+// genericTypes returns the unqualified names that have type arguments in root.
+func genericTypes(root ast.Node) (names []string) {
+	for n := range ast.Preorder(root) {
+		var generic ast.Expr
+		switch n := n.(type) {
+		case *ast.IndexExpr:
+			generic = n.X
+		case *ast.IndexListExpr:
+			generic = n.X
+		}
+		if name, ok := generic.(*ast.Ident); ok {
+			names = append(names, name.Name)
+		}
+	}
+	return names
 }
