@@ -69,6 +69,37 @@ func TestReplicationFollowsLongerRoundTrip(t *testing.T) {
 	}
 }
 
+// A member syncs each request separately. If its disk is slow, a wide window must not fill up with small requests,
+// because its clients would wait for all of them.
+func TestDistantSlowDiskLagsLittle(t *testing.T) {
+	const ms = time.Millisecond
+	for _, tt := range []struct{ roundTrip, write time.Duration }{{384 * ms, 350 * ms}, {150 * ms, 100 * ms}} {
+		t.Run(fmt.Sprint(tt.roundTrip, " and ", tt.write), simulated(func(t *testing.T) {
+			w, write := newWorld(t, tt.roundTrip), new(atomic.Int64)
+			near, far := w.newRegion(), w.newRegion().newNode("n3")
+			far.onDiskWrite = func() { time.Sleep(time.Duration(write.Load())) }
+			nodes := []*testNode{near.newNode("n1"), near.newNode("n2"), far}
+			startTrio(t, nodes)
+			settle(t, nodes...)
+			write.Store(int64(tt.write))
+			const interval, adapting, writes = 25 * ms, 480, 880
+			var indexes []uint64 // of the writes so far
+			var worst time.Duration
+			for i := range writes {
+				nodes[0].write(t, "INCR n")
+				indexes = append(indexes, nodes[0].state.Raft.Load().LastIndex())
+				time.Sleep(interval)
+				if stored, _ := slices.BinarySearch(indexes, far.state.Raft.Load().LastIndex()+1); i >= adapting {
+					worst = max(worst, time.Duration(len(indexes)-stored)*interval)
+				}
+			}
+			if limit := tt.roundTrip + 4*tt.write; worst > limit {
+				t.Errorf("the member lags by up to %v, want at most %v", worst, limit)
+			}
+		}))
+	}
+}
+
 func TestFarLearnerRecoversFromCompaction(t *testing.T) {
 	simulate(t, testFarLearnerRecoversFromCompaction)
 }

@@ -26,12 +26,13 @@ type pipeline struct {
 
 	rejected atomic.Bool // the peer rejected a request, so Raft has stopped consuming responses
 
-	mu           sync.Mutex      // guards the fields below
-	freed        sync.Cond       // signaled when queue shrinks or err is set
-	queue        []*appendFuture // unanswered requests, oldest first; only receive removes them
-	bytes        int             // size of the entries in queue
-	lastResponse time.Time       // when the last response arrived
-	err          error           // why the pipeline closed
+	mu           sync.Mutex       // guards the fields below
+	freed        sync.Cond        // signaled when queue shrinks or err is set
+	queue        []*appendFuture  // unanswered requests, oldest first; only receive removes them
+	bytes        int              // size of the entries in queue
+	lastResponse time.Time        // when the last response arrived
+	services     [2]time.Duration // how long the peer spent on the last two requests with entries
+	err          error            // why the pipeline closed
 }
 
 func (r *raftTransport) newPipeline(c *raftConn) (*pipeline, error) {
@@ -206,7 +207,9 @@ func (p *pipeline) deliver(f *appendFuture) bool {
 	}
 	p.mu.Lock()
 	p.queue, p.bytes = slices.Delete(p.queue, 0, 1), p.bytes-f.size
-	p.lastResponse = time.Now()
+	now := time.Now()
+	p.recordServiceLocked(f, now)
+	p.lastResponse = now
 	p.mu.Unlock()
 	p.freed.Signal()
 	return consumed

@@ -20,6 +20,9 @@ const (
 	// round trip, unless they would be less than minSpacing apart, which timers cannot do.
 	maxInFlightDistant = 32
 	minSpacing         = time.Millisecond
+	// slowService is the time per request from which a distant peer gets requests no faster than it stores them. It
+	// syncs each request separately, so it would otherwise lag by up to maxInFlightDistant syncs.
+	slowService = 10 * time.Millisecond
 	// maxBytesInFlight closes the wider window. It allows over 100 MB/s at a round trip of 70 ms.
 	maxBytesInFlight = 2 * maxAppend
 	// A filled request occupies the peer's main loop, so it has only what the leader could append in a
@@ -75,6 +78,9 @@ func (p *pipeline) waitForSlot() error {
 			continue
 		}
 		spacing := roundTrip / maxInFlightDistant
+		if service := min(p.services[0], p.services[1]); service >= slowService { // ignores a single slow sync
+			spacing = max(spacing, service)
+		}
 		early := spacing - time.Since(p.queue[len(p.queue)-1].start)
 		if early <= 0 || spacing < minSpacing {
 			break
@@ -88,6 +94,19 @@ func (p *pipeline) waitForSlot() error {
 		due.Stop()
 	}
 	return p.err
+}
+
+// recordServiceLocked estimates how long the peer spent on the request f, whose response has arrived at now. That excludes
+// the round trip, and the wait behind the previous request. A request without entries does not reach the disk.
+func (p *pipeline) recordServiceLocked(f *appendFuture, now time.Time) {
+	if f.size == 0 {
+		return
+	}
+	service := now.Sub(f.start)
+	if service >= slowService {
+		service = min(service-p.c.r.t.cfg.distance(p.c.id), now.Sub(p.lastResponse))
+	}
+	p.services = [2]time.Duration{service, p.services[0]}
 }
 
 // isFullLocked reports whether the wider window is used up. It also is if maxInFlight requests are
