@@ -228,6 +228,7 @@ func declaredCalls(decls []spec.Command) map[string]string {
 			calls[c.FullName()] = c.Name + requiredWords(c.Arguments())
 		}
 	}
+	calls["scan"] += " COUNT 1000000" // so that the groups it reaches do not depend on the keys of earlier calls
 	return calls
 }
 
