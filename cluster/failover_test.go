@@ -30,7 +30,7 @@ func longTimeoutTrio(t *testing.T) (nodes []*testNode, leader *testNode, others 
 		return true
 	})
 	for _, tn := range nodes {
-		useLongTimeouts(t, tn)
+		useLongTimeouts(tn)
 		if tn != leader {
 			others = append(others, tn)
 		}
@@ -38,15 +38,7 @@ func longTimeoutTrio(t *testing.T) (nodes []*testNode, leader *testNode, others 
 	return nodes, leader, others
 }
 
-func useLongTimeouts(t *testing.T, tn *testNode) {
-	t.Helper()
-	r := tn.state.Raft.Load()
-	conf := r.ReloadableConfig()
-	conf.HeartbeatTimeout, conf.ElectionTimeout = time.Hour, time.Hour
-	if err := r.ReloadConfig(conf); err != nil {
-		t.Fatal(err)
-	}
-}
+func useLongTimeouts(tn *testNode) { tn.elector.Ballot.Timeouts.RaiseTo(time.Hour) }
 
 // If the leader's process ends, it is replaced before any timer fires, and no
 // acknowledged write is lost.

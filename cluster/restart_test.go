@@ -32,7 +32,6 @@ func testRestartedLeaderIsReplaced(t *testing.T) {
 			return tn.elector.LeaderKnownDead(before) || tn.state.Raft.Load().CurrentTerm() > before.Term
 		})
 	}
-	useLongTimeouts(t, leader)
 	if got := leaderOf(t, others).read(t, "GET k"); got != "$1\r\nv\r\n" {
 		t.Errorf("GET k = %q", got)
 	}

@@ -22,6 +22,7 @@ type Timeouts struct {
 	mu        sync.Mutex
 	roundTrip time.Duration // guarded by mu; the round trip that the timeouts are set for
 	suspended bool          // guarded by mu; see Ballot
+	floor     time.Duration // guarded by mu; see RaiseTo
 }
 
 // Run adjusts the timeouts whenever the round trip or this node's role changes.
@@ -42,6 +43,14 @@ func (t *Timeouts) Current() replica.Timing {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.Base.Stretched(t.roundTrip)
+}
+
+// RaiseTo keeps Raft's own timeouts at d or above from now on. Tests use it to show that an election needs no timer.
+func (t *Timeouts) RaiseTo(d time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.floor = d
+	t.applyLocked()
 }
 
 // update adapts the timeouts to the current round trip. It ignores changes of up to a quarter, because each adjustment
@@ -70,10 +79,10 @@ func (t *Timeouts) applyLocked() {
 	if r == nil {
 		return
 	}
-	heartbeat := t.Base.Stretched(t.roundTrip).Heartbeat
+	heartbeat := max(t.Base.Stretched(t.roundTrip).Heartbeat, t.floor)
 	election := heartbeat
 	if t.suspended {
-		election = maxElection
+		election = max(election, maxElection)
 	}
 	if r.State() == raft.Leader { // a leader only derives the interval of its heartbeats, which must suit the lease
 		heartbeat = t.Base.Heartbeat
@@ -85,7 +94,7 @@ func (t *Timeouts) applyLocked() {
 	// (api.go, ReloadConfig), so that timeout is first raised by a nanosecond. Neither reload can fail: the heartbeat
 	// timeout is never below the lease or above the election timeout.
 	if r.State() == raft.Candidate {
-		_ = r.Reload(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout, c.ElectionTimeout = heartbeat+1, maxElection })
+		_ = r.Reload(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout, c.ElectionTimeout = heartbeat+1, election+1 })
 	}
 	_ = r.Reload(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout, c.ElectionTimeout = heartbeat, election })
 }
