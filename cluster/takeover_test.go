@@ -158,6 +158,19 @@ func testTakeoverByVoterOnProbation(t *testing.T) {
 	}
 }
 
+// Without probation, the old leader's longer log could win it the next election.
+func TestTakeoverPutsCutOffLeaderOnProbation(t *testing.T) {
+	simulate(t, testTakeoverPutsCutOffLeaderOnProbation)
+}
+func testTakeoverPutsCutOffLeaderOnProbation(t *testing.T) {
+	s, leader := ledByOutsider(t, 3)
+	candidate := s.core[0].running()
+	from, _ := candidate.state.LeaderTerm()
+	leader.impair(s.core[:1], both, memnet.Impairment{Cut: true})
+	must(t, candidate.leaderWatcher.HandleTakeOver(background(t), takeover.Request{From: from}))
+	eventually(t, "the old leader is on probation", leader.node.running().commitMonitor.Health.GaveWay.Load)
+}
+
 // The next entries arrive before the candidate has stored the previous ones, so its Raft loop is never idle.
 func TestTakeoverByBusyFollower(t *testing.T) { simulate(t, testTakeoverByBusyFollower) }
 func testTakeoverByBusyFollower(t *testing.T) {

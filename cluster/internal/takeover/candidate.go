@@ -76,23 +76,28 @@ func (w *Watcher) transferTimeout() time.Duration {
 // hasRival announces this node's intent, and reports whether another voter has one too. Each candidate records
 // its intent before it asks, so two that reach each other cannot both proceed and split the vote.
 func (w *Watcher) hasRival(ctx context.Context, from replica.LeaderTerm) bool {
-	announce := func(ctx context.Context, id string) (struct{}, bool) {
-		ctx, cancel := context.WithTimeout(ctx, w.budget(0)/3)
-		defer cancel()
-		rival, err := TopicIntent.Call(ctx, rpc.ByID(w.Trans), id, from)
-		return struct{}{}, err == nil && rival
-	}
 	// Notify the leader without waiting for it. It cannot be a rival, and is often unreachable.
-	go announce(w.Tasks.Ctx, from.Leader)
+	go w.announce(w.Tasks.Ctx, from.Leader, from)
 	others := slices.DeleteFunc(w.State.OtherVoters(), func(id string) bool { return id == from.Leader })
-	return len(collect(others, func(id string) (struct{}, bool) { return announce(ctx, id) })) > 0
+	return len(collect(others, func(id string) (struct{}, bool) { return struct{}{}, w.announce(ctx, id, from) })) > 0
+}
+
+// announce tells voter id that the given leader is being replaced, and reports whether id is replacing it too.
+func (w *Watcher) announce(ctx context.Context, id string, from replica.LeaderTerm) (rival bool) {
+	ctx, cancel := context.WithTimeout(ctx, w.budget(0)/3)
+	defer cancel()
+	rival, err := TopicIntent.Call(ctx, rpc.ByID(w.Trans), id, from)
+	return err == nil && rival
 }
 
 // HandleIntent reports whether this node too is replacing the given leader. That leader itself goes on probation, or
-// its longer log could win it the next election.
+// its longer log could win it the next election. The other voters pass the intent on to the leader, because the
+// candidate may be cut off from it.
 func (w *Watcher) HandleIntent(_ context.Context, from replica.LeaderTerm) (rival bool, _ error) {
 	if from.Leader == w.State.ID {
 		w.PutOnProbation(from.Term)
+	} else {
+		go w.announce(w.Tasks.Ctx, from.Leader, from)
 	}
 	return w.intends(from), nil
 }
