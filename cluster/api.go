@@ -242,8 +242,9 @@ func (n *Node) Local() api.Local { return n.status.local() }
 // CommitsStalled reports whether the leader is known to be unable to commit. It never blocks.
 func (n *Node) CommitsStalled() bool { return n.peers.LeaderStalled() }
 
-// HungRead returns how long a read of a cold value has been hanging, or 0 if none has waited for seconds. It never blocks.
-func (n *Node) HungRead() time.Duration { return n.peers.HungRead() }
+// HungColdIO returns how long a read or write of a cold file has been hanging, or 0 if none has waited for seconds. It
+// never blocks.
+func (n *Node) HungColdIO() time.Duration { return n.peers.HungColdIO() }
 
 // SlowEntry reports whether this node is stuck applying an entry. It never blocks.
 func (n *Node) SlowEntry() api.SlowEntry { return n.watchdog.Slow() }

@@ -148,7 +148,7 @@ func (s *statusReporter) overview() api.Status {
 		}
 	}
 	report.Leader, _, _ = s.leadership.Leader()
-	report.Slow, report.HungRead, report.ForkIndex = s.watchdog.Slow(), s.peers.HungRead(), s.divergence.ForkIndex()
+	report.Slow, report.HungColdIO, report.ForkIndex = s.watchdog.Slow(), s.peers.HungColdIO(), s.divergence.ForkIndex()
 	if r := s.state.Raft.Load(); r != nil {
 		report.Term, report.CommitIndex, report.LastLogIndex = r.CurrentTerm(), r.CommitIndex(), r.LastIndex()
 		report.AppliedIndex = s.state.Applied.Index.Load()

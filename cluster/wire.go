@@ -162,7 +162,7 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 	n.peers = &peer.Monitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Watchdog: n.watchdog,
 		Network: n.cfg.Network, Ports: n.cfg.Ports, Disk: n.disk, Divergence: n.divergence, Lifecycle: n.lifecycle,
-		Book: n.book, CloneGuard: n.cloneGuard, SnapshotState: n.stats.State, ColdReadWait: coldstore.BlockedFor,
+		Book: n.book, CloneGuard: n.cloneGuard, SnapshotState: n.stats.State, ColdIOWait: coldstore.BlockedFor,
 		Members: func() []system.Member { all, _ := n.book.Members(0); return all }, RecoveryPoint: n.RecoveryPoint,
 		DropFeeds: func(gone func(id string) bool) {
 			n.proposalForwarder.Leader.Drop(gone)

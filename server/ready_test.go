@@ -19,7 +19,7 @@ type caughtUpCluster struct{ httpapi.Cluster }
 
 func (caughtUpCluster) FollowerBarrier(context.Context) (int64, error) { return 0, nil }
 func (caughtUpCluster) SlowEntry() api.SlowEntry                       { return api.SlowEntry{} }
-func (caughtUpCluster) HungRead() time.Duration                        { return 0 }
+func (caughtUpCluster) HungColdIO() time.Duration                      { return 0 }
 func (caughtUpCluster) CommitsStalled() bool                           { return false }
 
 // A learner that is ready may have to be promoted at once, and needs its cluster's users for that. Here its leader is

@@ -111,7 +111,7 @@ type Status struct {
 	SnapshotIndex  uint64
 	ForkIndex      uint64 // see MemberStatus
 	Slow           SlowEntry
-	HungRead       time.Duration  // how long a read of a cold value has been hanging, or 0
+	HungColdIO     time.Duration  // how long a read or write of a cold file has been hanging, or 0
 	Nodes          []MemberStatus // sorted by ID
 	// Unreachable holds the error for each member that is down or refuses this node's new connections.
 	Unreachable map[string]string

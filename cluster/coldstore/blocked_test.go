@@ -10,7 +10,7 @@ import (
 func TestReadsInFlightAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var hung []*list.Element
-		for range maxReads {
+		for range maxBlocked {
 			hung = append(hung, beginBlocked())
 		}
 		var began atomic.Bool

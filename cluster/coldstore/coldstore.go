@@ -95,18 +95,26 @@ func (fs *files) Append(values [][]byte, refs []fsm.ColdRef) error {
 	if fs.buf = buf; cap(buf) > syncBytes/2 {
 		fs.buf = nil
 	}
-	n, err := f.WriteAt(buf, f.Size)
+	for part := range slices.Chunk(buf, syncBytes) { // in one call, a large value would look like a hang
+		if err := fs.write(f, part); err != nil { // a nonce must not be used again
+			fs.setCurrent(nil)
+			return err
+		}
+	}
+	f.Values += int64(len(buf) - tagSize*len(values))
+	return nil
+}
+
+// write appends b to f, and syncs f if that is due. The caller holds appendMu.
+func (fs *files) write(f *file, b []byte) error {
+	defer endBlocked(beginBlocked())
+	n, err := f.WriteAt(b, f.Size)
 	f.Size += int64(n)
 	fs.size.Add(int64(n))
 	if fs.unsynced += n; err == nil && fs.unsynced >= syncBytes {
 		fs.unsynced, err = 0, f.sync()
 	}
-	if err != nil { // a nonce must not be used again
-		fs.setCurrent(nil)
-		return err
-	}
-	f.Values += int64(len(buf) - tagSize*len(values))
-	return nil
+	return err
 }
 
 // writable returns the file to append to. The caller holds appendMu.
@@ -114,6 +122,7 @@ func (fs *files) writable() (*file, error) {
 	if f := fs.current; f != nil && f.Size < min(max(fs.Size()/fileDivisor, minFileSize), maxFileSize) {
 		return f, nil
 	}
+	defer endBlocked(beginBlocked())
 	fs.lastFile++
 	f := newFile(fs.lastFile)
 	var err error
@@ -180,6 +189,7 @@ func (fs *files) Remove(number uint32) {
 	delete(fs.open, number)
 	fs.mu.Unlock()
 	if f != nil {
+		defer endBlocked(beginBlocked())
 		fs.size.Add(-f.Size)
 		_ = f.Close()
 		_ = os.Remove(fs.path(number)) // the next start tries again

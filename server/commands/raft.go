@@ -231,7 +231,7 @@ func cmdRaftStatus(s caller, _ [][]byte, w *resp.Writer) error {
 	number("slow-entry-ms", uint64(status.Slow.Running.Milliseconds()))
 	if tiering {
 		text("data-tiering", "yes")
-		number("hung-read-ms", uint64(status.HungRead.Milliseconds()))
+		number("hung-cold-io-ms", uint64(status.HungColdIO.Milliseconds()))
 	}
 	return nil
 }

@@ -21,14 +21,14 @@ func (s *Server) health(w http.ResponseWriter, _ *http.Request) {
 
 // ready handles /readyz. It succeeds if this node can serve a linearizable read: it reaches the
 // leader, the leader reaches a quorum, and all earlier writes are applied. The leader must also be
-// committing its pending entries, if it has any. This node must know its cluster's users, no read of a cold
-// value may hang here, and the search indexes must have been rebuilt. With ?voter the node must be a voter,
+// committing its pending entries, if it has any. This node must know its cluster's users, no read or write of a
+// cold file may hang here, and the search indexes must have been rebuilt. With ?voter the node must be a voter,
 // since a learner serves reads but does not count toward the quorum.
 func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
 	defer cancel()
-	if hung := s.Cluster.HungRead(); hung > 0 {
-		unavailable(w, fmt.Sprintf("not ready: a read of a cold value has been waiting for the disk for %.1f s", hung.Seconds()))
+	if hung := s.Cluster.HungColdIO(); hung > 0 {
+		unavailable(w, fmt.Sprintf("not ready: a read or write of a cold file has been waiting for the disk for %.1f s", hung.Seconds()))
 		return
 	}
 	if reason := s.slowEntryReason(); reason != "" {

@@ -41,8 +41,8 @@ type Cluster interface {
 	Status(ctx context.Context) api.Status
 	// SlowEntry returns the log entry that is stalling this node, if any. It never blocks.
 	SlowEntry() api.SlowEntry
-	// HungRead returns how long a read of a cold value has been hanging, or 0. It never blocks.
-	HungRead() time.Duration
+	// HungColdIO returns how long a read or write of a cold file has been hanging, or 0. It never blocks.
+	HungColdIO() time.Duration
 	// CommitsStalled reports whether the leader is known to be unable to commit. It never blocks.
 	CommitsStalled() bool
 	// Members returns all members, from local state.

@@ -130,7 +130,7 @@ func (n *node) do(user string, args [][]byte) ([]byte, error) {
 func (n *node) Leader() (system.Member, bool, bool)            { return n.leader, n.self, n.known }
 func (n *node) FollowerBarrier(context.Context) (int64, error) { return 0, n.barrier }
 func (n *node) CommitsStalled() bool                           { return n.stalled }
-func (n *node) HungRead() time.Duration                        { return 0 }
+func (n *node) HungColdIO() time.Duration                      { return 0 }
 func (n *node) SlowEntry() api.SlowEntry                       { return api.SlowEntry{} }
 func (n *node) Members() []api.MemberStatus                    { return n.Status(context.Background()).Nodes }
 func (n *node) Join(_ context.Context, r api.JoinRequest) error {

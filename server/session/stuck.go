@@ -10,7 +10,7 @@ import (
 
 var errDiskStuck = &api.UnavailableError{Err: api.ErrNoLeader, Cause: "the disk of this node does not respond"}
 
-// SetDiskStuck records whether a read of a cold value from disk has been hanging for too long. While the disk is stuck,
+// SetDiskStuck records whether a read or write of a cold file has been hanging for too long. While the disk is stuck,
 // the node refuses every command that may use the data. Calls must not overlap.
 //
 // When the disk becomes stuck, all clients are disconnected, as if the node had died. The goroutine that hangs in the
@@ -20,10 +20,10 @@ func (sh *Shared) SetDiskStuck(stuck bool) {
 		return
 	}
 	if !stuck {
-		sh.Log.Info("cold values can be read again; serving data")
+		sh.Log.Info("the disk of the cold files responds again; serving data")
 		return
 	}
-	sh.Log.Error("a read of a cold value does not return; disconnecting all clients, and serving no data until it does; check the disk",
+	sh.Log.Error("a read or write of a cold file does not return; disconnecting all clients, and serving no data until it does; check the disk",
 		"after", api.StuckTimeout)
 	// diskStuck is already set, so these lists include every client whose command got past the check of diskStuck. The
 	// clients are closed in the background, because closing a TLS connection may block.

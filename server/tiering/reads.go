@@ -1,13 +1,11 @@
 package tiering
 
 import (
-	"context"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server/observe/stats"
 )
@@ -20,18 +18,6 @@ func (m *Monitor) ReadTimes() api.Histogram {
 	m.reads.mu.Lock()
 	defer m.reads.mu.Unlock()
 	return m.reads.coarse
-}
-
-// WatchReads calls setStuck once a second until ctx is done, with whether a read of a cold value has been hanging for
-// api.StuckTimeout. hungRead returns how long a read has been hanging, or 0. Unlike Monitor.Run, WatchReads never waits
-// for Apply.
-func WatchReads(ctx context.Context, hungRead func() time.Duration, setStuck func(bool)) {
-	for wasHung := false; sleep.For(ctx, checkInterval); {
-		hung := hungRead()
-		// Require two checks in a row: after the process was paused, any read in flight looks hung at the first check.
-		setStuck(wasHung && hung > api.StuckTimeout-checkInterval)
-		wasHung = hung > 0
-	}
 }
 
 type timedFiles struct {

@@ -28,9 +28,9 @@ const (
 type Pace struct {
 	Applied uint64        `json:",omitempty"` // the applied index
 	Waiting time.Duration `json:",omitempty"` // how long committed entries have been waiting
-	// Reading is how long a read of the log or of a cold value has been waiting for the disk. Raft and clients make such
-	// reads outside the applier.
-	Reading time.Duration `json:",omitempty"`
+	// Blocked is how long a read of the log, or a read or write of a cold file, has been waiting for the disk. Raft and
+	// clients wait for such calls outside the applier.
+	Blocked time.Duration `json:",omitempty"`
 	// LongWait is the latest wait of minLongWait or more, which ended when LongIndex was applied.
 	LongWait  time.Duration `json:",omitempty"`
 	LongIndex uint64        `json:",omitempty"`
@@ -40,8 +40,8 @@ type Pace struct {
 	MinDelay, MaxDelay time.Duration `json:",omitempty"`
 }
 
-// ReadHangs reports whether a read has been waiting for too long.
-func (p Pace) ReadHangs() bool { return p.Reading >= replica.HangTimeout }
+// IOHangs reports whether one of the calls that Blocked covers has been waiting for too long.
+func (p Pace) IOHangs() bool { return p.Blocked >= replica.HangTimeout }
 
 // Overtakes reports whether p has applied entries that have been waiting at other for much longer than they did at p.
 func (p Pace) Overtakes(other Pace) bool {
@@ -123,24 +123,24 @@ func (p *Monitor) setOvertaken(overtaken, stuck bool) {
 // Pace returns this node's own pace.
 func (p *Monitor) Pace() Pace {
 	own := p.pace.at(p.State.Applied.Index.Load(), p.Disk.Now())
-	own.Reading = max(p.ColdReadWait(), p.Disk.LogReadWait())
+	own.Blocked = max(p.ColdIOWait(), p.Disk.LogReadWait())
 	shorter, longer := p.Disk.LastWrites()
 	own.MinDelay, own.MaxDelay = max(own.MinDelay, shorter), max(own.MaxDelay, longer)
 	return own
 }
 
-// HungRead returns how long a read of a cold value has been waiting if that counts as a hang, and otherwise 0.
-func (p *Monitor) HungRead() time.Duration {
-	if own := (Pace{Reading: p.ColdReadWait()}); own.ReadHangs() {
-		return own.Reading
+// HungColdIO returns how long a read or write of a cold file has been waiting if that counts as a hang, and otherwise 0.
+func (p *Monitor) HungColdIO() time.Duration {
+	if own := (Pace{Blocked: p.ColdIOWait()}); own.IOHangs() {
+		return own.Blocked
 	}
 	return 0
 }
 
-// LeaderWaiting returns how long committed entries or a read had been waiting at a leader when it was last polled.
+// LeaderWaiting returns how long committed entries or a disk call had been waiting at a leader when it was last polled.
 func (p *Monitor) LeaderWaiting(id string) time.Duration {
 	c, _ := p.Liveness.LastContact(id)
-	return max(c.progress.Pace.Waiting, c.progress.Pace.Reading)
+	return max(c.progress.Pace.Waiting, c.progress.Pace.Blocked)
 }
 
 func (s *paceSamples) begin(index uint64, now time.Duration) {

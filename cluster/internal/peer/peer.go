@@ -47,7 +47,7 @@ type Monitor struct {
 	CloneGuard    *cloneguard.Guard
 	Members       func() []system.Member   // the newest known, even while the log is replayed; read-only
 	RecoveryPoint func() api.RecoveryPoint // this node's own
-	ColdReadWait  func() time.Duration     // see Pace.Reading
+	ColdIOWait    func() time.Duration     // see Pace.Blocked
 	// DropFeeds closes the leader's proposal and pub/sub streams to the nodes that match the
 	// predicate.
 	DropFeeds func(gone func(id string) bool)
@@ -131,7 +131,7 @@ func (p *Monitor) Progress() Progress {
 	}
 	own.Pace = p.Pace()
 	own.Starved = slices.DeleteFunc(slices.Clone(p.Commits.Stuck()), func(id string) bool { return p.Trans.SnapshotFailures(id) > 0 })
-	own.Busy = p.Watchdog.Slow().Index != 0 || p.State.Applied.Overtaken.Load() || own.Pace.ReadHangs() ||
+	own.Busy = p.Watchdog.Slow().Index != 0 || p.State.Applied.Overtaken.Load() || own.Pace.IOHangs() ||
 		p.State.Applied.Index.Load() < p.State.Applied.Boot.Load()
 	if rebuilding := p.State.Rebuilding.Load(); rebuilding != nil && !own.Diverged { // waiting does not help a diverged node
 		own.Rebuilding = (*rebuilding)(p.State.Applied.Index.Load() < own.Commit)

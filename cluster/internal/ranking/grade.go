@@ -85,7 +85,7 @@ func (v View) commitTime(leader string, followers []string) time.Duration {
 func (v View) halted(id string) bool {
 	p := v.Voters[id]
 	overtakers := v.where(func(other string) bool { return v.Voters[other].Pace.Overtakes(p.Pace) })
-	return p.Short && !p.DiskFull || p.Pace.ReadHangs() || p.Stalled || len(overtakers) > 0
+	return p.Short && !p.DiskFull || p.Pace.IOHangs() || p.Stalled || len(overtakers) > 0
 }
 
 // healthy reports whether a voter would store entries and serve clients under a leader that reaches it. That includes a

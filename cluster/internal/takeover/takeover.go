@@ -122,7 +122,7 @@ func (w *Watcher) ownSymptom() ranking.Reason {
 	switch p := w.Peers; {
 	case p.Divergence.IsDiverged():
 		return ranking.Diverged
-	case p.Disk.Hung() || p.Pace().ReadHangs() || p.Commits.Stalled.Load() || w.State.Applied.Overtaken.Load():
+	case p.Disk.Hung() || p.Pace().IOHangs() || p.Commits.Stalled.Load() || w.State.Applied.Overtaken.Load():
 		return ranking.Stalled
 	case p.Disk.Low():
 		return ranking.DiskFull

@@ -42,7 +42,7 @@ func (p *process) watchTiering(ctx context.Context) {
 	}
 	p.metrics.Register(p.collectTiering)
 	go p.tiering.Run(ctx, p.node)
-	go tiering.WatchReads(ctx, p.node.HungRead, p.server.SetDiskStuck)
+	go tiering.WatchHangs(ctx, p.node.HungColdIO, p.server.SetDiskStuck)
 	go p.tieredSize().Follow(ctx, p.machine, p.node)
 }
 

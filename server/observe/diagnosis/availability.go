@@ -190,8 +190,8 @@ func (r *Report) checkMember(m *Member) {
 		add(Lagging, Warning, " is loading its data after a restart", "Wait before you restart another node.")
 	case n.Disk.Hung:
 		add(DiskHung, stall, " has a disk write that has not returned for seconds", "Check its disk and kernel log, or replace the node.")
-	case n.Disk.HungRead > 0:
-		add(DiskHung, stall, " has a read of a cold value that has not returned for "+seconds(n.Disk.HungRead), "Check its disk and kernel log, or replace the node.")
+	case n.Disk.HungColdIO > 0:
+		add(DiskHung, stall, " has a read or write of a cold file that has not returned for "+seconds(n.Disk.HungColdIO), "Check its disk and kernel log, or replace the node.")
 	case n.SlowEntry > 0:
 		add(SlowEntry, stall, " has been applying one log entry for "+seconds(n.SlowEntry),
 			"Its log names the commands. If the entry never finishes, see raftkv help poison.")

@@ -122,7 +122,7 @@ func TestDiagnose(t *testing.T) {
 		{"failed install that the leader has seen", 3, func(c *Cluster) { c.node(3).InstallFailed, c.node(1).StuckVoters = true, []string{"n3"} }, Degraded, 0, []Code{Lagging}, "n3 has failed to install"},
 		{"entries miss a voter", 3, func(c *Cluster) { c.node(1).StuckVoters = []string{"n3"} }, Degraded, 0, []Code{Lagging}, "n3 responds, but stores none of the leader's entries.\n  Next: Read its log, which says if it cannot install a snapshot."},
 		{"entries do not commit", 3, func(c *Cluster) { c.node(1).CommitsStalled = true }, Unavailable, 0, []Code{NoQuorum}, "n1 leads, but"},
-		{"hung read", 3, func(c *Cluster) { c.node(2).Disk.HungRead = 5 }, Degraded, 1, []Code{DiskHung}, ""},
+		{"hung read", 3, func(c *Cluster) { c.node(2).Disk.HungColdIO = 5 }, Degraded, 1, []Code{DiskHung}, ""},
 		{"hung disk", 3, func(c *Cluster) { c.node(2).Disk.Hung = true }, Degraded, 0, []Code{DiskHung}, ""},
 		{"full disk", 3, func(c *Cluster) { c.node(2).Disk = Disk{Free: 1 << 20, Total: 1 << 30, Low: true} }, Degraded, 0, []Code{DiskFull}, "1.0 MiB of 1.0 GiB"},
 		{"one of five full", 5, func(c *Cluster) { c.fill(2) }, Degraded, 1, []Code{DiskFull}, ""},

@@ -193,8 +193,8 @@ type Disk struct {
 	SyncP99 float64 `json:"sync_p99_ms"`
 	Low     bool    `json:"low"` // the reserve is in use, or inodes or a quota have run out
 	Hung    bool    `json:"hung"`
-	// HungRead is for how many seconds a read of a cold value has been hanging.
-	HungRead float64 `json:"hung_read_seconds,omitempty"`
+	// HungColdIO is for how many seconds a read or write of a cold file has been hanging.
+	HungColdIO float64 `json:"hung_cold_io_seconds,omitempty"`
 	// Exhausted is set if the log has refused an entry for lack of space.
 	Exhausted bool `json:"exhausted,omitempty"`
 	// RejectsWrites is set if the node, as the leader, answers writes with MISCONF.

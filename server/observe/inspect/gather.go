@@ -50,7 +50,7 @@ func (in *Inspector) describe(st api.Status) *diagnosis.Node {
 		CommitsStalled: local.Commits.Stalled, StuckVoters: local.Commits.Stuck, DownVoters: local.DownVoters,
 		SnapshotFailing: local.Snapshots.Failing || local.Snapshots.Unloadable, InstallFailed: local.InstallFailed,
 		Disk: diagnosis.Disk{
-			Free: local.Disk.Free, Total: local.Disk.Total, Reserve: local.Disk.Reserve, Hung: local.DiskHung, HungRead: st.HungRead.Seconds(),
+			Free: local.Disk.Free, Total: local.Disk.Total, Reserve: local.Disk.Reserve, Hung: local.DiskHung, HungColdIO: st.HungColdIO.Seconds(),
 			Low: local.Disk.Low, Exhausted: local.Disk.Exhausted, RejectsWrites: local.Disk.RejectsWrites,
 		},
 	}

@@ -22,22 +22,25 @@ import (
 	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
-// readGate can block the reads of a directory's files, even those that the page cache would serve.
-type readGate struct {
+// fileGate can block the calls that open or read a directory's files, even reads that the page cache would serve.
+type fileGate struct {
 	events  *os.File
 	closed  atomic.Bool
-	blocked atomic.Int64 // the number of reads that wait
+	blocked atomic.Int64 // the number of calls that wait
 }
 
-// newReadGate returns an open gate for the files that are opened in dir from now on. It uses fanotify, which needs root.
-func newReadGate(t *testing.T, dir string) *readGate {
+// newColdGate returns an open gate for the cold files that n opens from now on. It uses fanotify, which needs root, and
+// calls is a mask of its events.
+func newColdGate(t *testing.T, n *proc.Node, calls uint64) *fileGate {
 	t.Helper()
+	dir := filepath.Join(n.Dir, "cold")
+	proc.Must(t, os.MkdirAll(dir, 0o700))
 	fd, err := unix.FanotifyInit(unix.FAN_CLASS_CONTENT|unix.FAN_CLOEXEC|unix.FAN_NONBLOCK, unix.O_RDONLY|unix.O_CLOEXEC)
 	proc.Must(t, err)
 	events := os.NewFile(uintptr(fd), "fanotify")
-	g := &readGate{events: events}
+	g := &fileGate{events: events}
 	t.Cleanup(g.open)
-	proc.Must(t, unix.FanotifyMark(fd, unix.FAN_MARK_ADD, unix.FAN_ACCESS_PERM|unix.FAN_EVENT_ON_CHILD, unix.AT_FDCWD, dir))
+	proc.Must(t, unix.FanotifyMark(fd, unix.FAN_MARK_ADD, calls|unix.FAN_EVENT_ON_CHILD, unix.AT_FDCWD, dir))
 	go func() {
 		var event unix.FanotifyEventMetadata
 		for binary.Read(events, binary.NativeEndian, &event) == nil {
@@ -52,12 +55,12 @@ func newReadGate(t *testing.T, dir string) *readGate {
 	return g
 }
 
-// open lets the blocked reads continue, and all later ones.
-func (g *readGate) open() { g.events.Close() }
+// open lets the blocked calls continue, and all later ones.
+func (g *fileGate) open() { g.events.Close() }
 
 // hangLeaderReads starts three voters with cold keys, and blocks the leader's reads of them. forward maps each node to
 // its forwarding port.
-func hangLeaderReads(t *testing.T) (c *proc.Cluster, gate *readGate, forward map[*proc.Node]string) {
+func hangLeaderReads(t *testing.T) (c *proc.Cluster, gate *fileGate, forward map[*proc.Node]string) {
 	t.Helper()
 	const keys = coldKeys(20)
 	forward = map[*proc.Node]string{}
@@ -69,19 +72,17 @@ func hangLeaderReads(t *testing.T) (c *proc.Cluster, gate *readGate, forward map
 	}
 	c = proc.StartClusterOf(t, nodes...)
 	leader := c.Leader()
-	cold := filepath.Join(leader.Dir, "cold")
-	proc.Must(t, os.MkdirAll(cold, 0o700))
-	gate = newReadGate(t, cold)
+	gate = newColdGate(t, leader, unix.FAN_ACCESS_PERM)
 	keys.write(t, leader)
 	keys.snapshot(t, leader)
 	gate.closed.Store(true)
 	return c, gate, forward
 }
 
-// awaitSuccessor waits until a read of the leader is blocked, and then until another voter takes a write.
-func awaitSuccessor(t *testing.T, c *proc.Cluster, leader *proc.Node, gate *readGate) (successor *proc.Node) {
+// awaitSuccessor waits until a call of the leader is blocked, and then until another voter takes a write.
+func awaitSuccessor(t *testing.T, c *proc.Cluster, leader *proc.Node, gate *fileGate) (successor *proc.Node) {
 	t.Helper()
-	proc.Eventually(t, proc.Timeout, "the leader reads a cold file", func() error {
+	proc.Eventually(t, proc.Timeout, "the leader uses a cold file", func() error {
 		if gate.blocked.Load() == 0 {
 			return fmt.Errorf("%s has not", leader.ID)
 		}
@@ -127,12 +128,24 @@ func TestLeaderWithHungReadBeforeProposalIsReplaced(t *testing.T) {
 	if leader.Ready() == nil {
 		t.Error("/readyz passes")
 	}
-	if ms, _ := leader.MustDo("RAFT.STATUS").(map[any]any)["hung-read-ms"].(int64); ms == 0 {
+	if ms, _ := leader.MustDo("RAFT.STATUS").(map[any]any)["hung-cold-io-ms"].(int64); ms == 0 {
 		t.Error("RAFT.STATUS shows no hung read")
 	}
-	if report := fmt.Sprint(leader.MustDo("RAFT.DOCTOR")); !strings.Contains(report, leader.ID+" has a read of a cold value") {
+	if report := fmt.Sprint(leader.MustDo("RAFT.DOCTOR")); !strings.Contains(report, leader.ID+" has a read or write of a cold file") {
 		t.Errorf("RAFT.DOCTOR shows no hung read:\n%s", report)
 	}
+}
+
+// While the leader cannot make values cold, the writes to its cold keys wait, and with them all forwarded writes.
+// It applies every entry, so only the age of the call shows the fault.
+func TestLeaderWithHungColdWriteIsReplaced(t *testing.T) {
+	t.Parallel()
+	c := proc.StartCluster(t, 3, everythingCold...)
+	leader := c.Leader()
+	gate := newColdGate(t, leader, unix.FAN_OPEN_PERM)
+	gate.closed.Store(true)
+	leader.MustDo("SET", "key:0", coldValue(0))
+	awaitSuccessor(t, c, leader, gate).MustDo("APPEND", "key:0", "!")
 }
 
 // The test takes api.StuckTimeout.

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestWatchReads(t *testing.T) {
+func TestWatchHangs(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		hung []float64 // seconds, at each check
@@ -22,7 +22,7 @@ func TestWatchReads(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			var got []bool
-			WatchReads(ctx, func() time.Duration { return time.Duration(tt.hung[len(got)] * float64(time.Second)) }, func(stuck bool) {
+			WatchHangs(ctx, func() time.Duration { return time.Duration(tt.hung[len(got)] * float64(time.Second)) }, func(stuck bool) {
 				if got = append(got, stuck); len(got) == len(tt.hung) {
 					cancel()
 				}
