@@ -2,7 +2,7 @@ package api
 
 import "time"
 
-// StuckTimeout is how long a node lets clients wait for a hung read, or for an entry that other members have applied.
+// StuckTimeout is how long a node lets clients wait for a hung cold file, or for an entry that other members have applied.
 const StuckTimeout = 30 * time.Second
 
 // Local holds a node's own statistics. Counters start at process startup.

@@ -41,9 +41,10 @@ func (c *checkpoint) Keep(number uint32) bool {
 
 func (fs *files) hasFullSize(f *file) bool {
 	fs.appendMu.Lock()
-	defer fs.appendMu.Unlock()
+	written := f.Size
+	fs.appendMu.Unlock() // Append must not wait for a Stat that hangs
 	stat, err := f.Stat()
-	return err == nil && stat.Size() >= f.Size
+	return err == nil && stat.Size() >= written
 }
 
 func (c *checkpoint) Finish() ([]byte, error) {

@@ -107,7 +107,7 @@ func (fs *files) Append(values [][]byte, refs []fsm.ColdRef) error {
 
 // write appends b to f, and syncs f if that is due. The caller holds appendMu.
 func (fs *files) write(f *file, b []byte) error {
-	defer endBlocked(beginBlocked())
+	defer endBlocked(beginBlocked(writeGrace))
 	n, err := f.WriteAt(b, f.Size)
 	f.Size += int64(n)
 	fs.size.Add(int64(n))
@@ -122,7 +122,7 @@ func (fs *files) writable() (*file, error) {
 	if f := fs.current; f != nil && f.Size < min(max(fs.Size()/fileDivisor, minFileSize), maxFileSize) {
 		return f, nil
 	}
-	defer endBlocked(beginBlocked())
+	defer endBlocked(beginBlocked(writeGrace))
 	fs.lastFile++
 	f := newFile(fs.lastFile)
 	var err error
@@ -189,7 +189,7 @@ func (fs *files) Remove(number uint32) {
 	delete(fs.open, number)
 	fs.mu.Unlock()
 	if f != nil {
-		defer endBlocked(beginBlocked())
+		defer endBlocked(beginBlocked(writeGrace))
 		fs.size.Add(-f.Size)
 		_ = f.Close()
 		_ = os.Remove(fs.path(number)) // the next start tries again

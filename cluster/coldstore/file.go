@@ -104,7 +104,7 @@ func nonceOf(buf *[12]byte, ref fsm.ColdRef) []byte {
 // read returns a value in new memory.
 func (f *file) read(ref fsm.ColdRef) ([]byte, error) {
 	// Track the whole read. Although fetch should not wait for the disk, a filesystem or a virus scanner can block it.
-	defer endBlocked(beginBlocked())
+	defer endBlocked(beginBlocked(readGrace))
 	sealed := make([]byte, ref.Len+tagSize)
 	if !fetch(f.File, sealed, int64(ref.Offset)) {
 		if n, err := f.readAt(sealed, ref); n < len(sealed) {

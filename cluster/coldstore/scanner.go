@@ -34,7 +34,7 @@ func (s *scanner) read(ref fsm.ColdRef) ([]byte, error) {
 	}
 	w := s.take(ref)
 	if len(w.unread) < size {
-		read := beginBlocked()
+		read := beginBlocked(readGrace)
 		n, err := f.readAt(w.buf, ref)
 		endBlocked(read)
 		if w.unread = w.buf[:n]; n < size {
