@@ -2,9 +2,10 @@
 # Prints the arguments of go test that select only the tests behind a build tag: a -run pattern and
 # the packages. With the tag alone, go test would also run the untagged tests of each package again.
 #
-# usage: tagged.sh TAG, in the directory of a module
+# usage: tagged.sh TAG [PACKAGE...], in the directory of a module. The given packages are listed first.
 set -eu
 tag=$1
+shift
 go=${GO:-go}
 
 # files TAGS lists the test files that are built with these tags.
@@ -23,4 +24,5 @@ added=$({ files "$base" && files "$base" && files "$base,$tag"; } | sort | uniq 
 tests=$(grep -H -o -E '^func (Test|Fuzz)[A-Za-z0-9_]*' $added | grep -v ':func TestMain$')
 echo "-tags=integration,$tag"
 echo "-run=^($(echo "$tests" | sed 's/.*func //' | sort -u | paste -sd '|'))\$"
+echo "$@"
 echo "$tests" | sed 's|/[^/]*$||' | sort -u
