@@ -85,9 +85,27 @@ func (g *coldGroup) restart() {
 	for _, n := range g.nodes {
 		n.WaitReady(longTimeout)
 	}
-	if first := g.nodes[0]; len(g.nodes) > 1 { // the client follows no redirects
+	g.leadWithFirst()
+}
+
+// leadWithFirst moves leadership to the first node, because the client follows no redirects.
+func (g *coldGroup) leadWithFirst() {
+	if first := g.nodes[0]; len(g.nodes) > 1 {
 		proc.Eventually(g.t, longTimeout, "the first node leads", func() error { return g.client.Do(g.t.Context(), "RAFT.TRANSFER", first.ID).Err() })
 	}
+}
+
+// sendToLeader is like send, but sends the commands again if leadership has moved. On a busy machine, a slow entry can
+// take the leader three times as long as a follower, which then replaces it.
+func (g *coldGroup) sendToLeader(pipe redis.Pipeliner, from, to int, line string) (err error) {
+	for range 3 {
+		if err = g.send(pipe, from, to, line); !redis.HasErrorPrefix(err, "MOVED") {
+			break
+		}
+		g.t.Logf("%s: %v", line, err)
+		g.leadWithFirst()
+	}
+	return err
 }
 
 // wantMatches waits until a query has the given number of results.
@@ -122,10 +140,10 @@ func TestWritesToIndexedColdHashes(t *testing.T) {
 	g.fill(keys, 100_000, "HSET doc:# n # a x b x body")
 	g.check("FT.CREATE", g.send(g.client.Pipeline(), 0, 1, "FT.CREATE docs PREFIX 1 doc: SCHEMA n NUMERIC a TAG b TAG"))
 	g.wantMatches("@a:{x}", keys)
-	g.check("HDEL", g.send(g.client.Pipeline(), 10, keys, "HDEL doc:# a"))
+	g.check("HDEL", g.sendToLeader(g.client.Pipeline(), 10, keys, "HDEL doc:# a"))
 	g.wantMatches("@a:{x}", 10)
 	// The node may still be short of memory after the previous step, and then refuses to queue the commands.
-	proc.Eventually(t, longTimeout, "the transaction", func() error { return g.send(g.client.TxPipeline(), 20, keys, "HDEL doc:# b") })
+	proc.Eventually(t, longTimeout, "the transaction", func() error { return g.sendToLeader(g.client.TxPipeline(), 20, keys, "HDEL doc:# b") })
 	g.check("HDEL in MULTI", nil)
 	g.restart()
 	g.wantMatches("@b:{x}", 20)
