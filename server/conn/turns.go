@@ -43,8 +43,10 @@ type activity uint8
 
 const (
 	sending activity = iota
+	sendingRelayed
 	reading
 	exchanging
+	copying
 	querying
 	receiving
 	running
@@ -60,14 +62,16 @@ var turnTimeouts = [activities]struct {
 	first        time.Duration
 	maxDoublings int
 }{
-	sending:    {50 * time.Millisecond, 0},
-	reading:    {100 * time.Millisecond, 5},
-	exchanging: {500 * time.Millisecond, 2},
-	querying:   {250 * time.Millisecond, 4},
-	receiving:  {100 * time.Millisecond, 4},
-	running:    {250 * time.Millisecond, 4},
-	runningOne: {250 * time.Millisecond, 2},
-	relaying:   {250 * time.Millisecond, 4},
+	sending:        {50 * time.Millisecond, 0},
+	sendingRelayed: {50 * time.Millisecond, 0},
+	reading:        {100 * time.Millisecond, 5},
+	exchanging:     {500 * time.Millisecond, 2},
+	copying:        {500 * time.Millisecond, 2},
+	querying:       {250 * time.Millisecond, 4},
+	receiving:      {100 * time.Millisecond, 4},
+	running:        {250 * time.Millisecond, 4},
+	runningOne:     {250 * time.Millisecond, 2},
+	relaying:       {250 * time.Millisecond, 4},
 }
 
 // capacity returns how many clients may have a turn at once. It is at least 1.
@@ -104,12 +108,19 @@ func (b *BufferMemory) exchangeCapacity(left int64) int64 {
 // awaitInput waits until a client may enlarge its input buffer. Above a third of the limit, senders take turns, so that
 // incomplete commands do not take all the memory. Above two thirds, a sender also waits up to maxDrainWait for running
 // commands to free memory. The caller ends the turn when its command is complete.
-func (b *BufferMemory) awaitInput(ctx context.Context) *Turn {
+//
+// An exchange cannot end before its commands have arrived at the other end, which may be this node. So relayed commands
+// wait neither for exchanges, nor behind the senders that do.
+func (b *BufferMemory) awaitInput(ctx context.Context, relayed bool) *Turn {
 	if !b.aboveThirds(1) {
 		return nil
 	}
-	return b.awaitTurn(ctx, sending, func() bool {
-		for start := time.Now(); b.aboveThirds(2) && b.drains() && ctx.Err() == nil && time.Since(start) < maxDrainWait; {
+	a, drains := sending, b.drains
+	if relayed {
+		a, drains = sendingRelayed, b.Draining
+	}
+	return b.awaitTurn(ctx, a, func() bool {
+		for start := time.Now(); b.aboveThirds(2) && drains() && ctx.Err() == nil && time.Since(start) < maxDrainWait; {
 			time.Sleep(budgetPeriod)
 		}
 		return b.aboveThirds(1)
@@ -118,7 +129,7 @@ func (b *BufferMemory) awaitInput(ctx context.Context) *Turn {
 
 // drains reports whether commands that hold memory are running, in the log or at another node.
 func (b *BufferMemory) drains() bool {
-	return b.turns[receiving].count() > 0 || b.turns[exchanging].count() > 0 || b.Draining()
+	return b.turns[receiving].count() > 0 || b.turns[exchanging].count() > 0 || b.turns[copying].count() > 0 || b.Draining()
 }
 
 // LimitsReads reports whether reads must call AwaitRead.
@@ -146,6 +157,17 @@ func (b *BufferMemory) AwaitExchange(ctx context.Context) *Turn {
 		return nil
 	}
 	return b.awaitReply(ctx, exchanging)
+}
+
+// AwaitCopy waits until a client may encode the requests of an exchange, which total n bytes. The turn of AwaitExchange
+// covers small requests. A large command was admitted for its own size, but is now copied twice: when it is encoded, and
+// at the other end, which may be this node. So it needs a turn unless both copies fit into the first third of the limit.
+// The caller ends the turn when the exchange ends.
+func (b *BufferMemory) AwaitCopy(ctx context.Context, n int) *Turn {
+	if n <= exchangeMemory || b.canSpare(2*n) {
+		return nil
+	}
+	return b.awaitTurn(ctx, copying, func() bool { return !b.canSpare(2 * n) })
 }
 
 // AwaitQuery is like AwaitRead, for a search or a read that gathers parts from other nodes.

@@ -47,3 +47,30 @@ func TestKilledWaiterLeavesTheQueue(t *testing.T) {
 		}
 	})
 }
+
+// The exchanges that a sender waits for may be waiting for the relayed command.
+func TestRelayedInputDoesNotWaitForExchanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &BufferMemory{Draining: func() bool { return false }}
+		b.SetLimit(100 << 20)
+		(&Gauge{Budget: b}).Set(80 << 20)
+		exchange, start := b.AwaitExchange(t.Context()), time.Now()
+		sent := make(chan struct{})
+		go func() {
+			b.awaitInput(t.Context(), false).End()
+			close(sent)
+		}()
+		synctest.Wait()
+		b.awaitInput(t.Context(), true).End()
+		if waited := time.Since(start); waited != 0 {
+			t.Errorf("the relayed command waited %v", waited)
+		}
+		select {
+		case <-sent:
+			t.Error("a client's command did not wait for the exchange")
+		default:
+		}
+		exchange.End()
+		<-sent
+	})
+}

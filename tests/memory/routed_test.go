@@ -38,8 +38,9 @@ type burst struct {
 	mayFail bool // the node is so small that some clients may get OOM or be disconnected
 }
 
-// run sends the burst to the first node, and checks that all nodes survive it.
-func (b burst) run(t *testing.T, nodes ...*proc.Node) {
+// run sends the burst to the first node, and checks that all nodes survive it. It returns the highest peak
+// resident size of any node.
+func (b burst) run(t *testing.T, nodes ...*proc.Node) (highest int64) {
 	t.Helper()
 	errs, start := make(chan error, b.clients), time.Now()
 	var clients sync.WaitGroup
@@ -59,8 +60,11 @@ func (b burst) run(t *testing.T, nodes ...*proc.Node) {
 		if _, err := n.Do("PING"); err != nil {
 			t.Fatalf("%s: %s has not survived: %v", b.name, n.ID, err)
 		}
-		t.Logf("%s: %s took %d MiB in %v; %d failed", b.name, n.ID, takePeak(t, n)/mib, time.Since(start).Round(time.Millisecond), failed)
+		peak := takePeak(t, n)
+		highest = max(highest, peak)
+		t.Logf("%s: %s took %d MiB in %v; %d failed", b.name, n.ID, peak/mib, time.Since(start).Round(time.Millisecond), failed)
 	}
+	return highest
 }
 
 // overRESP sends a pipeline of commands, which are separated by semicolons. It returns the first error reply.

@@ -70,23 +70,22 @@ func TestLargeRequestsTakeTurns(t *testing.T) {
 	}
 }
 
-// A split command holds its memory while the router sends its parts through a loopback, where they need memory again.
-func TestLargeSplitCommandsTakeTurns(t *testing.T) {
-	const limit = 200 * mib
-	node := splittingNode(t, limit)
-	value := strings.Repeat("v", 2*mib)
-	var clients sync.WaitGroup
-	for range 20 {
-		c := respclient.Open(t, node.RESP, proc.Timeout)
-		clients.Go(func() {
-			if err := c.RoundTrip(respclient.Encode("MSET", "a", value, "b", value), "+OK\r\n"); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	clients.Wait()
-	r := &commandRun{t: t, node: node, limit: limit}
-	if got := takePeak(t, node) - r.mappedFiles(); got > limit+r.unlimitedBytes() {
-		t.Errorf("the node took %d MiB of %d", got/mib, limit/mib)
+// A routed command holds its memory while the router sends a copy to a session, where it needs memory again. That
+// session is in another group, or on the same node if the command was split.
+func TestLargeRoutedCommandsTakeTurns(t *testing.T) {
+	const limit, clients = 200 * mib, 20
+	router, owner := startRouter(t, limit, limit)
+	half := strings.Repeat("v", 2*mib)
+	for _, b := range []burst{
+		{name: "split in one group", send: overRESP("MSET a " + half + " b " + half)},
+		{name: "split between groups", send: overRESP("MSET a " + half + " {far} " + half)},
+		{name: "command", send: overRESP("SET {far} " + half + half)},
+		{name: "transaction", send: overRESP("MULTI;SET {far}a " + half + ";SET {far}b " + half + ";EXEC")},
+	} {
+		b.clients = clients
+		r := &commandRun{t: t, node: router, limit: limit}
+		if got := b.run(t, router, owner) - r.mappedFiles(); got > limit+r.unlimitedBytes() {
+			t.Errorf("%s: a node took %d MiB of %d", b.name, got/mib, limit/mib)
+		}
 	}
 }

@@ -101,9 +101,19 @@ func (c *Call) forgetReplies() {
 	}
 }
 
-// argumentBytes returns the total size of the request's arguments.
+// argumentBytes returns the total size of the arguments of the request's command, or of all commands of its transaction.
 func (r *request) argumentBytes() (n int) {
-	for _, arg := range r.args {
+	if r.txn == nil {
+		return totalLength(r.args)
+	}
+	for _, q := range r.txn.Commands {
+		n += totalLength(q.Args)
+	}
+	return n
+}
+
+func totalLength(args [][]byte) (n int) {
+	for _, arg := range args {
 		n += len(arg)
 	}
 	return n

@@ -103,18 +103,21 @@ func (c *Client) start(ctx context.Context, requests []*request) {
 // takes a turn even if its reply is short. Encoding copies the request, and the turn tells the node that this memory
 // will soon be free, so that it delays the input of other clients instead of disconnecting them.
 func (c *Client) add(s *stream, r *request) {
-	if c.memory.exchange == nil && (!r.call.ShortReply || c.memory.sent+r.argumentBytes() >= conn.LargeBuffer) {
+	size := c.memory.sent + r.argumentBytes()
+	if c.memory.exchange == nil && (!r.call.ShortReply || size >= conn.LargeBuffer) {
 		c.pause()
 		c.memory.exchange = c.router.Buffers.AwaitExchange(c.killed)
+	}
+	if c.memory.encode == nil {
+		c.memory.encode = c.router.Buffers.AwaitCopy(c.killed, size)
 	}
 	if err := c.killed.Err(); err != nil {
 		r.finish(nil, err)
 		return
 	}
-	if c.memory.sent += s.add(r); c.memory.sent >= maxInlineWrite {
-		c.memory.charged = true
-		c.charge(c.inbox.size() + c.memory.sent)
-	}
+	c.chargeRequests(size) // before encoding, so that other clients do not count on the same memory meanwhile
+	c.memory.sent += s.add(r)
+	c.chargeRequests(c.memory.sent)
 }
 
 // A destination is a group that some requests go to.

@@ -149,26 +149,61 @@ func TestRepliesWithoutMemory(t *testing.T) {
 	}
 }
 
-func TestShortRepliesNeedNoTurn(t *testing.T) {
+// clientWithLimit returns a client whose node has limit bytes for buffers, and its stream for slot 7. Nothing answers.
+func clientWithLimit(t *testing.T, limit int64) (*Client, *stream) {
 	ln, buffers := tunnel.NewListener(), new(conn.BufferMemory)
-	defer ln.Close()
-	buffers.SetLimit(1 << 20)
+	t.Cleanup(func() { ln.Close() })
+	buffers.SetLimit(limit)
 	r := New(Config{Shards: func() *shard.State { return shard.Initial("") }, Loopback: ln.Loopback, Wait: time.Minute, Buffers: buffers})
-	defer r.Close()
+	t.Cleanup(r.Close)
 	go func() {
 		if session, err := ln.Accept(); err == nil {
 			_, _ = io.Copy(io.Discard, session)
 		}
 	}()
 	c := r.NewClient(t.Context(), tunnel.Origin{}, func(int) {})
-	defer c.Close()
+	t.Cleanup(c.Close)
+	return c, c.open(r.state().Owners.At(7).Group)
+}
+
+func TestShortRepliesNeedNoTurn(t *testing.T) {
+	c, s := clientWithLimit(t, 1<<20)
 	short, other := NewCall(Caller{}, 7, [][]byte{[]byte("INCR")}, true), NewCall(Caller{}, 7, [][]byte{[]byte("GET")}, false)
 	short.ShortReply = true
-	s := c.open(r.state().Owners.At(7).Group)
 	if c.add(s, &short.requests[0]); c.memory.exchange != nil {
 		t.Error("a call with a short reply has taken a turn")
 	}
 	if c.add(s, &other.requests[0]); c.memory.exchange == nil {
 		t.Error("the next call of the batch has taken no turn")
+	}
+}
+
+func TestLargeRequestsTakeTurns(t *testing.T) {
+	const mib = 1 << 20
+	value := [][]byte{[]byte("SET"), []byte("k"), make([]byte, 3*mib/4)}
+	set := func() *Call { return NewCall(Caller{}, 7, value, true) }
+	multi := NewTransaction(Caller{}, 7, &Transaction{Commands: []Queued{{Args: value}, {Args: value}}}, true)
+	for name, tt := range map[string]struct {
+		limit int64
+		calls []*Call
+		want  bool
+	}{
+		"small request":    {4 * mib, []*Call{set()}, false},
+		"pipeline":         {4 * mib, []*Call{set(), set()}, true},
+		"transaction":      {4 * mib, []*Call{multi}, true},
+		"plenty of memory": {100 * mib, []*Call{set(), set()}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, s := clientWithLimit(t, tt.limit)
+			for _, call := range tt.calls {
+				c.add(s, &call.requests[0])
+			}
+			if got := c.memory.encode != nil; got != tt.want {
+				t.Errorf("has a turn: got %v, want %v", got, tt.want)
+			}
+			if c.End(); c.memory.encode != nil {
+				t.Error("the turn has outlasted the batch")
+			}
+		})
 	}
 }
