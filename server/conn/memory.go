@@ -45,6 +45,7 @@ type BufferMemory struct {
 	used, limit atomic.Int64
 	nodeMemory  atomic.Int64
 	buffers     atomic.Int64 // the number of large buffers
+	copied      atomic.Int64 // the total size of all Copy values
 	exempt      atomic.Int64 // the last result of Largest
 	relieved    atomic.Bool  // used has been within the limit since enforce last checked
 	enforcing   atomic.Bool

@@ -109,8 +109,8 @@ func (b *BufferMemory) exchangeCapacity(left int64) int64 {
 // incomplete commands do not take all the memory. Above two thirds, a sender also waits up to maxDrainWait for running
 // commands to free memory. The caller ends the turn when its command is complete.
 //
-// An exchange cannot end before its commands have arrived at the other end, which may be this node. So relayed commands
-// wait neither for exchanges, nor behind the senders that do.
+// A relayed command may be the one that an exchange of this node is waiting for. Relayed commands therefore have their
+// own turns, and wait only for commands that are in the log.
 func (b *BufferMemory) awaitInput(ctx context.Context, relayed bool) *Turn {
 	if !b.aboveThirds(1) {
 		return nil
@@ -157,17 +157,6 @@ func (b *BufferMemory) AwaitExchange(ctx context.Context) *Turn {
 		return nil
 	}
 	return b.awaitReply(ctx, exchanging)
-}
-
-// AwaitCopy waits until a client may encode the requests of an exchange, which total n bytes. The turn of AwaitExchange
-// covers small requests. A large command was admitted for its own size, but is now copied twice: when it is encoded, and
-// at the other end, which may be this node. So it needs a turn unless both copies fit into the first third of the limit.
-// The caller ends the turn when the exchange ends.
-func (b *BufferMemory) AwaitCopy(ctx context.Context, n int) *Turn {
-	if n <= exchangeMemory || b.canSpare(2*n) {
-		return nil
-	}
-	return b.awaitTurn(ctx, copying, func() bool { return !b.canSpare(2 * n) })
 }
 
 // AwaitQuery is like AwaitRead, for a search or a read that gathers parts from other nodes.

@@ -99,25 +99,27 @@ func (c *Client) start(ctx context.Context, requests []*request) {
 	}
 }
 
-// add appends a request to the next exchange of s, once the node has memory for the first replies. A large request
-// takes a turn even if its reply is short. Encoding copies the request, and the turn tells the node that this memory
-// will soon be free, so that it delays the input of other clients instead of disconnecting them.
+// add appends a request to the next exchange of s, once the node has memory for a copy of it and for the first replies.
+// Unless the request is small, it takes a turn to exchange even if its reply is short. The turn tells the node that the
+// copy will soon be freed, so that it delays the input of other clients instead of disconnecting them.
 func (c *Client) add(s *stream, r *request) {
 	size := c.memory.sent + r.argumentBytes()
+	if size >= conn.LargeCopy { // first, so that small requests can have the turns to exchange meanwhile
+		c.pause()
+		c.router.Buffers.AwaitCopy(c.killed, &c.memory.requests, size)
+	}
 	if c.memory.exchange == nil && (!r.call.ShortReply || size >= conn.LargeBuffer) {
 		c.pause()
 		c.memory.exchange = c.router.Buffers.AwaitExchange(c.killed)
-	}
-	if c.memory.encode == nil {
-		c.memory.encode = c.router.Buffers.AwaitCopy(c.killed, size)
 	}
 	if err := c.killed.Err(); err != nil {
 		r.finish(nil, err)
 		return
 	}
-	c.chargeRequests(size) // before encoding, so that other clients do not count on the same memory meanwhile
-	c.memory.sent += s.add(r)
-	c.chargeRequests(c.memory.sent)
+	if c.memory.sent += s.add(r); c.memory.sent >= maxInlineWrite {
+		c.memory.charged = true
+		c.charge(c.inbox.size() + c.memory.sent)
+	}
 }
 
 // A destination is a group that some requests go to.

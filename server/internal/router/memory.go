@@ -20,7 +20,7 @@ const heapTimeout, heapPollInterval = 5 * time.Second, 100 * time.Millisecond
 // replyMemory is what a Client's calls have reserved besides the inbox.
 type replyMemory struct {
 	exchange *conn.Turn // held while replies are outstanding
-	encode   *conn.Turn // held with exchange, if the requests are large
+	requests conn.Copy  // like exchange, but only if the requests are large
 	receive  *conn.Turn // held until a reply is passed on
 	copies   int        // bytes for merging, parsing and sending the replies that Reply has returned
 	sent     int        // the size of the encoded requests of the exchange
@@ -90,14 +90,6 @@ func (c *Client) reserveCopy(n int) bool {
 	return ok
 }
 
-// chargeRequests charges the client for n bytes of encoded requests, unless that is little.
-func (c *Client) chargeRequests(n int) {
-	if n >= maxInlineWrite {
-		c.memory.charged = true
-		c.charge(c.inbox.size() + n)
-	}
-}
-
 // chargeReplies updates the buffer memory that is charged to the client. The charge covers the replies and encoded
 // requests that the client holds, a full tunnel buffer for each busy stream, and n more bytes.
 func (c *Client) chargeReplies(n int) {
@@ -133,8 +125,8 @@ func (c *Client) pause() {
 
 func (m *replyMemory) endExchange() {
 	m.exchange.End()
-	m.encode.End()
-	m.exchange, m.encode, m.sent = nil, nil, 0
+	m.requests.End()
+	m.exchange, m.sent = nil, 0
 }
 
 var replyNoMemory = []byte("-" + resp.ErrWorkingMemory + "\r\n")

@@ -149,11 +149,11 @@ func TestRepliesWithoutMemory(t *testing.T) {
 	}
 }
 
-// clientWithLimit returns a client whose node has limit bytes for buffers, and its stream for slot 7. Nothing answers.
-func clientWithLimit(t *testing.T, limit int64) (*Client, *stream) {
+// newTestClient returns a client on a node with little memory, and its stream for slot 7. Nothing answers.
+func newTestClient(t *testing.T) (*Client, *stream) {
 	ln, buffers := tunnel.NewListener(), new(conn.BufferMemory)
 	t.Cleanup(func() { ln.Close() })
-	buffers.SetLimit(limit)
+	buffers.SetLimit(1 << 20)
 	r := New(Config{Shards: func() *shard.State { return shard.Initial("") }, Loopback: ln.Loopback, Wait: time.Minute, Buffers: buffers})
 	t.Cleanup(r.Close)
 	go func() {
@@ -167,7 +167,7 @@ func clientWithLimit(t *testing.T, limit int64) (*Client, *stream) {
 }
 
 func TestShortRepliesNeedNoTurn(t *testing.T) {
-	c, s := clientWithLimit(t, 1<<20)
+	c, s := newTestClient(t)
 	short, other := NewCall(Caller{}, 7, [][]byte{[]byte("INCR")}, true), NewCall(Caller{}, 7, [][]byte{[]byte("GET")}, false)
 	short.ShortReply = true
 	if c.add(s, &short.requests[0]); c.memory.exchange != nil {
@@ -178,31 +178,28 @@ func TestShortRepliesNeedNoTurn(t *testing.T) {
 	}
 }
 
-func TestLargeRequestsTakeTurns(t *testing.T) {
-	const mib = 1 << 20
-	value := [][]byte{[]byte("SET"), []byte("k"), make([]byte, 3*mib/4)}
+func TestLargeRequestsReserveTheirCopies(t *testing.T) {
+	value := [][]byte{[]byte("SET"), []byte("k"), make([]byte, conn.LargeCopy*3/4)}
 	set := func() *Call { return NewCall(Caller{}, 7, value, true) }
 	multi := NewTransaction(Caller{}, 7, &Transaction{Commands: []Queued{{Args: value}, {Args: value}}}, true)
 	for name, tt := range map[string]struct {
-		limit int64
 		calls []*Call
 		want  bool
 	}{
-		"small request":    {4 * mib, []*Call{set()}, false},
-		"pipeline":         {4 * mib, []*Call{set(), set()}, true},
-		"transaction":      {4 * mib, []*Call{multi}, true},
-		"plenty of memory": {100 * mib, []*Call{set(), set()}, false},
+		"smaller request": {[]*Call{set()}, false},
+		"pipeline":        {[]*Call{set(), set()}, true},
+		"transaction":     {[]*Call{multi}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, s := clientWithLimit(t, tt.limit)
+			c, s := newTestClient(t)
 			for _, call := range tt.calls {
 				c.add(s, &call.requests[0])
 			}
-			if got := c.memory.encode != nil; got != tt.want {
-				t.Errorf("has a turn: got %v, want %v", got, tt.want)
+			if got := c.memory.requests != (conn.Copy{}); got != tt.want {
+				t.Errorf("has reserved a copy: got %v, want %v", got, tt.want)
 			}
-			if c.End(); c.memory.encode != nil {
-				t.Error("the turn has outlasted the batch")
+			if c.End(); c.memory.requests != (conn.Copy{}) {
+				t.Error("the reservation has outlasted the batch")
 			}
 		})
 	}
