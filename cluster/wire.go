@@ -62,8 +62,8 @@ func (n *Node) wire() error {
 		},
 	})
 	spools, err := spool.Open(spool.Config{
-		Node: n.cfg.NodeID, Dir: n.dir, Free: n.disk.Unreserved, Log: n.log, Ctx: n.tasks.Ctx, Spawn: n.tasks.Go,
-		Encrypt: n.cfg.Keys != nil,
+		Node: n.cfg.NodeID, Dir: n.dir, Free: n.disk.Unreserved, Spare: n.disk.Spare, Log: n.log, Ctx: n.tasks.Ctx,
+		Spawn: n.tasks.Go, Encrypt: n.cfg.Keys != nil,
 	})
 	if err != nil {
 		return err

@@ -33,6 +33,32 @@ func TestCatchUpCompactsColdFilesFirst(t *testing.T) {
 	catchUpCase{path: missSnapshot, percent: 97, garbage: true, filler: 60}.run(t)
 }
 
+// A snapshot that the leader is sending keeps its cold files, so compaction cannot make space for a rebuild's copy.
+func TestRebuildWhileTheLeaderSendsASnapshot(t *testing.T) {
+	t.Parallel()
+	catchUpCase{path: rebuildDuringTransfer, percent: 99, garbage: true}.run(t)
+}
+
+// rebuildDuringTransfer requests a rebuild while the third node is paused in the middle of receiving a snapshot.
+func rebuildDuringTransfer(c *catchUp) {
+	behind, leader := *c, c.Leader()
+	for _, n := range c.Nodes {
+		if n != c.node && n != leader {
+			behind.node = n
+		}
+	}
+	behind.node.Kill()
+	behind.outrun()
+	behind.node.Start()
+	behind.awaitStage(receiving)
+	behind.node.Signal(syscall.SIGSTOP)
+	c.transfer(func() error {
+		defer behind.node.Signal(syscall.SIGCONT)
+		return c.rebuild()
+	})
+	c.WaitCaughtUp(behind.node)
+}
+
 // pauseAndMissSnapshot is like missSnapshot for a process that keeps its state.
 func pauseAndMissSnapshot(c *catchUp) {
 	c.node.Signal(syscall.SIGSTOP)

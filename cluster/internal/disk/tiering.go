@@ -24,6 +24,17 @@ func (d *Disk) measureTiering(s *Space) {
 	}
 }
 
+// Spare is like Unreserved, for a file that only another node needs. With data tiering, such a file must not make the
+// disk low. So it leaves the whole reserve free, and also the space that a compaction may take meanwhile.
+func (d *Disk) Spare() (int64, error) {
+	s := d.Space()
+	if s.Capacity == 0 {
+		return d.Unreserved()
+	}
+	free, err := d.Free()
+	return free - s.Reserve - s.Compaction, err
+}
+
 // ColdRoom estimates the bytes by which the files of cold values may grow. It leaves space for deletes, and for the
 // snapshot that releases compacted files. It is 0 without data tiering, and may be negative.
 func (d *Disk) ColdRoom() int64 {

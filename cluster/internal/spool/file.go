@@ -2,6 +2,7 @@ package spool
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"io"
 	"os"
@@ -24,7 +25,7 @@ func (sp *Spools) write(fill func(io.Writer) error) (*File, error) {
 		return nil, err
 	}
 	file := &File{disk: disk}
-	b := bufio.NewWriterSize(checkedWriter{sp, syncingWriter{disk}}, MaxPart)
+	b := bufio.NewWriterSize(checkedWriter{sp.cfg.Ctx, sp.cfg.Spare, syncingWriter{disk}}, MaxPart)
 	if err = sp.encrypt(b, fill); err == nil {
 		err = b.Flush()
 	}
@@ -75,15 +76,16 @@ func (sp *Spools) Remove(file *File) {
 
 // checkedWriter checks free space before every write, because the disk has other writers. It fails once the node stops.
 type checkedWriter struct {
-	sp *Spools
-	w  io.Writer
+	running   context.Context
+	available func() (int64, error)
+	w         io.Writer
 }
 
 func (c checkedWriter) Write(b []byte) (int, error) {
-	if err := c.sp.cfg.Ctx.Err(); err != nil {
+	if err := c.running.Err(); err != nil {
 		return 0, err
 	}
-	if err := c.sp.CheckSpace(int64(len(b))); err != nil {
+	if err := checkSpace(c.available, int64(len(b))); err != nil {
 		return 0, err
 	}
 	return c.w.Write(b)

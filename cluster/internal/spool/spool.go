@@ -42,8 +42,9 @@ var (
 type Config struct {
 	Node string // this node's ID
 	Dir  *datadir.Dir
-	Free func() (int64, error) // free bytes on the disk, beyond its reserve
-	Log  *slog.Logger
+	// Free returns the bytes on the disk that a received copy may take, and Spare those for a copy for another node.
+	Free, Spare func() (int64, error)
+	Log         *slog.Logger
 	// Encrypt encrypts the files with a key that exists only in memory, since no later process reads them.
 	Encrypt bool
 	// Ctx is canceled when the node stops. Spawn starts a goroutine that the node waits for before
@@ -91,9 +92,11 @@ func Open(cfg Config) (*Spools, error) {
 	return sp, err
 }
 
-// CheckSpace returns an error unless size bytes fit on the disk without using the reserve.
-func (sp *Spools) CheckSpace(size int64) error {
-	free, err := sp.cfg.Free()
+// CheckSpace returns an error unless the disk can spare size bytes for a spool.
+func (sp *Spools) CheckSpace(size int64) error { return checkSpace(sp.cfg.Spare, size) }
+
+func checkSpace(available func() (int64, error), size int64) error {
+	free, err := available()
 	if err == nil && free < size {
 		err = ErrNoSpace
 	}
@@ -148,10 +151,10 @@ func (sp *Spools) fill(s *Spool, state *fsm.Snapshot) {
 // Receive writes another node's state, the size bytes of r, to w, which stores it on this node's disk. It validates the
 // state and returns its position. Like a spool, it fails rather than use the disk's reserve.
 func (sp *Spools) Receive(w io.Writer, size int64, r io.Reader) (fsm.Position, error) {
-	if err := sp.CheckSpace(size); err != nil {
+	if err := checkSpace(sp.cfg.Free, size); err != nil {
 		return fsm.Position{}, fmt.Errorf("the state takes %d MiB: %w", size>>20, err)
 	}
-	b := bufio.NewWriterSize(checkedWriter{sp, w}, MaxPart)
+	b := bufio.NewWriterSize(checkedWriter{sp.cfg.Ctx, sp.cfg.Free, w}, MaxPart)
 	at, err := fsm.ValidateSnapshot(io.TeeReader(r, b))
 	return at, cmp.Or(b.Flush(), err) // a failed write also ends the validation
 }

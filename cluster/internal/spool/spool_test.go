@@ -29,8 +29,9 @@ func open(t *testing.T, free func() int64) (sp *Spools, files func() []string) {
 	t.Cleanup(dir.Close)
 	leftover := dir.File(strings.Replace(Pattern, "*", "crash", 1))
 	must(t, os.WriteFile(leftover, nil, 0o600))
+	available := func() (int64, error) { return free(), nil }
 	sp, err = Open(Config{
-		Node: "n1", Dir: dir, Free: func() (int64, error) { return free(), nil },
+		Node: "n1", Dir: dir, Free: available, Spare: available,
 		Log: slog.New(slog.DiscardHandler), Ctx: t.Context(), Spawn: func(run func()) { go run() },
 	})
 	must(t, err)
