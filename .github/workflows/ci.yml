@@ -53,7 +53,7 @@ jobs:
         # A change runs .ci/run. The schedule and a manual start run the parts of the nightly tier side by side.
         part: >-
           ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["verify"]' ||
-          '["fsm", "units", "cluster", "disk", "memory", "tiering", "sharding", "programs", "compat", "others", "chaos", "harness", "stores", "race"]') }}
+          '["fsm", "units", "cluster", "disk", "memory", "capacity", "tiering", "sharding", "programs", "compat", "others", "chaos", "harness", "stores", "race"]') }}
     container:
       image: buildpack-deps:bookworm
       options: --privileged --init --volume /dev:/dev

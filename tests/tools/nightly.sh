@@ -7,7 +7,7 @@ set -eu
 cd "$(dirname "$0")/../.."
 
 # The workflow's matrix lists the same parts, which tests/arch checks.
-parts="fsm units cluster disk memory tiering sharding programs compat others chaos harness stores race"
+parts="fsm units cluster disk memory capacity tiering sharding programs compat others chaos harness stores race"
 
 # directories PART prints the directories below tests that a part takes. The part others takes all that remain.
 directories() {
@@ -30,9 +30,14 @@ unassigned() {
 	"${GO:-go}" list -e -tags integration,nightly ./tests/... | grep -v -E "/tests/($assigned)(/|\$)"
 }
 
-# tiering_tests prints a pattern for the tests in tests/memory that the part tiering takes from the part memory.
-tiering_tests() {
-	names=$(cd tests/memory && sed -n 's/^func \(Test[A-Za-z0-9]*\)(.*/\1/p' cold*.go sizing*.go tiering*.go tools*.go)
+# The parts capacity and tiering take these files of tests/memory from the part memory.
+capacity_files="bursts*.go search*.go seventy*.go shapes*.go"
+tiering_files="cold*.go sizing*.go tiering*.go tools*.go"
+
+# memory_tests FILES prints a pattern for the tests in the given files of tests/memory.
+memory_tests() {
+	# shellcheck disable=SC2086 # a list of patterns
+	names=$(cd tests/memory && sed -n 's/^func \(Test[A-Za-z0-9]*\)(.*/\1/p' $1)
 	echo "^($(echo "$names" | paste -sd '|' -))\$"
 }
 
@@ -45,8 +50,9 @@ run() {
 	case $1 in
 	fsm) go_test ./fsm/... ;;
 	units) go_test ./cluster/... ./server/... ./resp/... ./cmd/... ;;
-	memory) go_test -skip "$(tiering_tests)" $(packages memory) ;;
-	tiering) go_test -run "$(tiering_tests)" ./tests/memory ;;
+	memory) go_test -skip "$(memory_tests "$capacity_files $tiering_files")" $(packages memory) ;;
+	capacity) go_test -run "$(memory_tests "$capacity_files")" ./tests/memory ;;
+	tiering) go_test -run "$(memory_tests "$tiering_files")" ./tests/memory ;;
 	others) go_test $(unassigned) ;;
 	chaos) (cd tests/harness && go_test ./chaos/...) ;;
 	harness) (cd tests/harness && go_test $("${GO:-go}" list -e -tags integration,nightly ./... | grep -v /chaos)) ;;
