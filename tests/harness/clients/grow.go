@@ -28,6 +28,9 @@ const (
 	growWatch = 10 * time.Second
 	// growTimeout bounds each rebalance.
 	growTimeout = 3 * time.Minute
+	// removalWait is how long the nodes of a removed group keep running, as the manual advises. Lettuce and Redisson
+	// reload the slot map only every 5 s, and may send commands to those nodes until then.
+	removalWait = 10 * time.Second
 )
 
 // Grow loads one group with keys, adds two groups and removes them again, while clients write to slots that move.
@@ -125,7 +128,7 @@ func (r *growRun) shrink() error {
 		}
 		return err
 	})
-	r.awaitSteady()
+	awaitSteady(r.drivers, time.Now().Add(removalWait), removalWait+growWatch)
 	for _, g := range r.others {
 		g.Close()
 	}

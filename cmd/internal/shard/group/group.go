@@ -128,7 +128,7 @@ func (f *Flags) Run(ctx context.Context, s *admin.Session, out *terminal.Output)
 	} else if f.Action == "remove" && f.name == shard.Home {
 		c.log.Printf("The home group has no slots now. Keep it running: it holds the users, settings and list of groups.")
 	} else if f.Action == "remove" {
-		c.log.Printf("Removed group %s. You can stop its nodes now.", f.name)
+		c.log.Printf("Removed group %s. Give cluster clients 10 s to notice, and then stop its nodes.", f.name)
 	}
 	return errors.Join(c.log.Err, out.Print(nil), out.Print(list(r, out.Width())...))
 }
