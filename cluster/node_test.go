@@ -235,8 +235,15 @@ func testJoinByFlagAndNewAddresses(t *testing.T) {
 	for i, tn := range nodes {
 		tn.run(t, fmt.Sprintf("n%d", i+1))
 	}
-	leader := leaderOf(t, nodes)
-	leader.write(t, "SET k w")
+	// At first those two cannot reach each other. If one of them is elected, leadership may move to the third.
+	eventually(t, "a leader accepts a write", func() bool {
+		_, err := leaderOf(t, nodes).do(0, words("SET k w"))
+		if _, moved := errors.AsType[*api.NotLeaderError](err); moved {
+			return false
+		}
+		must(t, err)
+		return true
+	})
 	for _, tn := range nodes {
 		if got := tn.read(t, "GET k"); got != "$1\r\nw\r\n" {
 			t.Errorf("GET k = %q", got)
