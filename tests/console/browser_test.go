@@ -21,6 +21,9 @@ import (
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
+// scriptTimeout only ends a script that hangs. Each wait in a script has its own, shorter timeout.
+const scriptTimeout = 15 * time.Minute
+
 // browse runs a script from testdata. It gets settings as JSON.
 func browse(t *testing.T, script string, settings map[string]any) {
 	t.Helper()
@@ -30,10 +33,10 @@ func browse(t *testing.T, script string, settings map[string]any) {
 	}
 	modules, err := filepath.Abs("../../.build/console/node_modules")
 	proc.Must(t, err)
-	settings["chromium"] = chromium
+	settings["chromium"], settings["timeout"] = chromium, proc.Timeout.Milliseconds()
 	text, err := json.Marshal(settings)
 	proc.Must(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), tier.Size(4*time.Minute, 15*time.Minute))
+	ctx, cancel := context.WithTimeout(t.Context(), scriptTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "node", filepath.Join("testdata", script), string(text))
 	cmd.Env, cmd.WaitDelay = append(os.Environ(), "NODE_PATH="+modules), 5*time.Second

@@ -13,6 +13,7 @@ async function browse(url, script) {
       '--no-proxy-server', `--host-resolver-rules=MAP other.test ${new URL(url).hostname}`],
   });
   const page = await browser.newPage({ reducedMotion: 'reduce', timezoneId: settings.timezone, ignoreHTTPSErrors: Boolean(settings.privateCA) });
+  page.setDefaultTimeout(settings.timeout);
   const problems = [];
   page.on('pageerror', (error) => problems.push(error.stack));
   page.on('console', (message) => /Content Security Policy|Trusted/i.test(message.text()) && problems.push(message.text()));
