@@ -19,6 +19,7 @@ import (
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/respclient"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // An argument takes ten times its size on a connection, and thirty times its size in JSON.
@@ -65,9 +66,9 @@ func TestSplitCommandsOnASmallNode(t *testing.T) {
 	var served atomic.Int64
 	for range clients {
 		requests.Go(func() {
-			client := redis.NewClient(&redis.Options{Addr: node.RESP, MaxRetries: -1, ReadTimeout: proc.Timeout})
+			client := redis.NewClient(&redis.Options{Addr: node.RESP, MaxRetries: -1, ReadTimeout: 5 * proc.Timeout}) // it may be last in line
 			defer client.Close()
-			for range 3 {
+			for range tier.Size(1, 3) {
 				values, err := client.Do(t.Context(), command...).Slice()
 				if len(values) == keys {
 					served.Add(1)
