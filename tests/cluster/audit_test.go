@@ -30,18 +30,11 @@ func startDroppingCluster(t *testing.T, flags ...string) (c *proc.Cluster, bad *
 	return proc.StartClusterOf(t, nodes...), bad
 }
 
-// verdict parses the reply to RAFT.AUDIT.
+// verdict runs an audit, and fails the test on error.
 func verdict(t *testing.T, n *proc.Node) (all string, nodes map[string]string) {
 	t.Helper()
-	nodes = map[string]string{}
-	top, _ := n.MustDo("RAFT.AUDIT").(map[any]any)
-	all, _ = top["verdict"].(string)
-	list, _ := top["nodes"].([]any)
-	for _, node := range list {
-		f, _ := node.(map[any]any)
-		id, _ := f["id"].(string)
-		nodes[id], _ = f["verdict"].(string)
-	}
+	all, nodes, err := n.Audit()
+	proc.Must(t, err)
 	return all, nodes
 }
 

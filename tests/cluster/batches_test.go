@@ -24,9 +24,7 @@ func TestPipelinesShareCommits(t *testing.T) {
 		t.Run(role+"/later entries", func(t *testing.T) { testLaterEntriesWait(t, n) })
 		t.Run(role+"/random", func(t *testing.T) { testPipelineEqualsSequence(t, n) })
 	}
-	if verdicts := fmt.Sprint(c.Leader().MustDo("RAFT.AUDIT")); strings.Contains(verdicts, "verdict:differs") {
-		t.Errorf("the replicas differ: %s", verdicts)
-	}
+	c.WantSameState()
 }
 
 // commitsOf returns how many entries n applies while run runs.

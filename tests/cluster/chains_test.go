@@ -48,9 +48,7 @@ func TestChainsSurviveTransfers(t *testing.T) {
 	}
 	stop.Store(true)
 	clients.Wait()
-	if verdicts := fmt.Sprint(c.Leader().MustDo("RAFT.AUDIT")); strings.Contains(verdicts, "verdict:differs") {
-		t.Errorf("the replicas differ: %s", verdicts)
-	}
+	c.WantSameState()
 }
 
 // chainClient draws pipelines on keys of its own, and predicts their replies.

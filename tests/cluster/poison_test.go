@@ -164,9 +164,7 @@ func TestPoisonRunbook(t *testing.T) {
 	if got := retry(t, c.Leader(), "EXISTS", "poison:panic"); got != int64(0) {
 		t.Errorf("EXISTS of the skipped key: %v", got)
 	}
-	if audit := fmt.Sprint(retry(t, c.Leader(), "RAFT.AUDIT")); strings.Count(audit, "verdict:ok") != 4 {
-		t.Errorf("RAFT.AUDIT: %s", audit)
-	}
+	c.WantSameState()
 }
 
 // A fatal error skips deferred functions. The node must still stay down until --retry-entry is

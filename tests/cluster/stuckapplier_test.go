@@ -70,9 +70,7 @@ func TestStuckApplierKeepsItsCommands(t *testing.T) {
 					}
 				}
 			}
-			if verdicts := fmt.Sprint(c.Leader().MustDo("RAFT.AUDIT")); strings.Contains(verdicts, "verdict:differs") {
-				t.Errorf("the replicas differ: %s", verdicts)
-			}
+			c.WantSameState()
 		})
 	}
 }

@@ -63,7 +63,5 @@ func TestAbortedTransactionHasNoEffect(t *testing.T) {
 	if m, err := messages.ReceiveMessage(t.Context()); err != nil || m.Payload != "last" {
 		t.Errorf("the first message is %v, %v", m, err)
 	}
-	if audit := fmt.Sprint(leader.MustDo("RAFT.AUDIT")); strings.Contains(audit, "diverged") {
-		t.Errorf("RAFT.AUDIT: %s", audit)
-	}
+	c.WantSameState()
 }

@@ -56,9 +56,7 @@ func TestCopiesThatDoNotFit(t *testing.T) {
 		return nil
 	}
 	proc.Eventually(t, proc.Timeout, "a rejection", scriptIsRejected)
-	if audit := fmt.Sprint(leader.MustDo("RAFT.AUDIT")); strings.Contains(audit, "diverged") {
-		t.Errorf("RAFT.AUDIT: %s", audit)
-	}
+	c.WantSameState()
 	takePeak(t, leader)
 	leader.Kill()
 	proc.Eventually(t, proc.Timeout, "a rejection by the next leader", scriptIsRejected)

@@ -52,9 +52,7 @@ func TestFullWithoutMaxMemory(t *testing.T) {
 	for _, n := range c.Nodes {
 		takePeak(t, n)
 	}
-	if audit := fmt.Sprint(leader.MustDo("RAFT.AUDIT")); strings.Contains(audit, "diverged") {
-		t.Errorf("RAFT.AUDIT: %s", audit)
-	}
+	c.WantSameState()
 }
 
 func rejectsWrites(n *proc.Node) error {

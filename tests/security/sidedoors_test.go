@@ -171,8 +171,6 @@ func TestUserChangesAcrossBinaries(t *testing.T) {
 		for _, n := range g2.Nodes {
 			awaitReply(t, n, "[default "+previous+"]", "ACL", "USERS")
 		}
-		if got := fmt.Sprint(g2.Leader().MustDo("RAFT.AUDIT")); strings.Contains(got, "differs") {
-			t.Fatalf("with the leaders %v: %s", leaders, got)
-		}
+		g2.WantSameState()
 	}
 }

@@ -190,21 +190,10 @@ func (r *rollout) restore(binary string, until time.Time) *proc.Node {
 	return n.Start().WaitReady(proc.Timeout)
 }
 
-// audit repeats an incomplete audit, but never one that found a difference.
 func (r *rollout) audit() {
 	r.t.Helper()
-	for name, g := range r.Groups {
-		proc.Eventually(r.t, proc.Timeout, "an audit of group "+name, func() error {
-			reply, err := g.Leader().Do("RAFT.AUDIT")
-			text := fmt.Sprint(reply, err)
-			if strings.Contains(text, "verdict:differs") || strings.Contains(text, "verdict:undecided") {
-				r.t.Fatalf("group %s: %s", name, text)
-			}
-			if strings.Count(text, "verdict:ok") != 1+len(g.Nodes) {
-				return fmt.Errorf("got %s", text)
-			}
-			return nil
-		})
+	for _, g := range r.Groups {
+		g.WantSameState()
 	}
 }
 

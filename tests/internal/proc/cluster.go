@@ -159,7 +159,7 @@ func (c *Cluster) WaitCaughtUp(n *Node) {
 // ReadOnly returns a client whose connections send READONLY, so that the node serves reads locally.
 func (n *Node) ReadOnly() *redis.Client {
 	client := redis.NewClient(&redis.Options{
-		Addr: n.RESP, MaxRetries: -1, DisableIdentity: true, ReadTimeout: 30 * time.Second, TLSConfig: n.TLS, Password: n.Password,
+		Addr: n.RESP, MaxRetries: -1, DisableIdentity: true, ReadTimeout: Timeout, TLSConfig: n.TLS, Password: n.Password,
 		OnConnect: func(ctx context.Context, cn *redis.Conn) error { return cn.ReadOnly(ctx).Err() },
 	})
 	n.tb.Cleanup(func() { client.Close() })

@@ -185,7 +185,7 @@ func (n *Node) Client() *redis.Client {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.client == nil {
-		n.client = redis.NewClient(&redis.Options{Addr: n.RESP, MaxRetries: -1, DisableIdentity: true, DialTimeout: 30 * time.Second, ReadTimeout: 30 * time.Second, TLSConfig: n.TLS, Password: n.Password})
+		n.client = redis.NewClient(&redis.Options{Addr: n.RESP, MaxRetries: -1, DisableIdentity: true, DialTimeout: Timeout, ReadTimeout: Timeout, TLSConfig: n.TLS, Password: n.Password})
 	}
 	return n.client
 }
@@ -207,7 +207,7 @@ func (n *Node) closeClient() {
 
 // Do runs a command on this node.
 func (n *Node) Do(args ...any) (any, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
 	defer cancel()
 	return n.Client().Do(ctx, args...).Result()
 }
