@@ -1,7 +1,8 @@
 # make help lists the targets. The contributor guide, cmd/docs/contributing.md, explains their options.
 export GO ?= go
 # Debug information slows down compiling and linking. To use a debugger, run go build ./cmd/raftkv instead.
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false
+# With -trimpath, all clones on a machine share their compiled packages.
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false -trimpath
 COMMIT := $(shell git describe --always --dirty --abbrev=12 2>/dev/null || echo unknown)
 LDFLAGS := -w -X github.com/raftkv/raftkv/cmd/internal/config.commit=$(COMMIT)
 TEST := $(GO) tool -modfile="$(CURDIR)/tests/tools/go.mod" gotestsum --format-hide-empty-pkg -- -toolexec="sh \"$(CURDIR)/tests/tools/toolexec.sh\""

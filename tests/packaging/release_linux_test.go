@@ -18,7 +18,7 @@ import (
 	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
-// makeRelease omits the -trimpath of make release, which would force a full rebuild.
+// makeRelease builds with the tests' own GOFLAGS, to reuse their compiled packages.
 var makeRelease = sync.OnceValues(func() (string, error) {
 	if dir := os.Getenv(releaseEnv); dir != "" {
 		return dir, nil
