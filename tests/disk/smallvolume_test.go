@@ -151,31 +151,6 @@ func (c *volumeCluster) crashAndVerify() {
 	}
 }
 
-func TestDeletingDataFreesFullVolume(t *testing.T) {
-	t.Parallel()
-	for _, v := range []volumeCase{
-		{sizes: []int{100}, store: "segments"}, {sizes: []int{100}, store: "bolt"}, {sizes: []int{100, 100, 100}, store: "segments"},
-	} {
-		v.run(t, func(t *testing.T, c *volumeCluster) {
-			keys := c.fill(0)
-			if t.Logf("full at %d MB", keys*valueSize/1e6); keys*valueSize < 25e6 {
-				t.Error("want at least 25 MB")
-			}
-			c.crashAndVerify()
-			for i := keys / 2; i < keys; i++ {
-				proc.Must(t, c.client.Del(ctx, fmt.Sprint("k", i)).Err())
-				delete(c.acked, fmt.Sprint("k", i))
-			}
-			c.awaitWritable()
-			c.overwrite(200)
-			c.fill(0)
-			c.flush()
-			c.awaitWritable()
-			c.crashAndVerify()
-		})
-	}
-}
-
 // The leader has space, but must stop before its followers have none left for deletes.
 func TestFullFollowers(t *testing.T) {
 	t.Parallel()

@@ -112,3 +112,9 @@ func (c *catchUp) truncateColdFile() {
 	proc.Must(c.t, err)
 	proc.Must(c.t, os.Truncate(files[len(files)-1], 0))
 }
+
+// The node's old cold files, the leader's snapshot and the new cold files do not fit on the volume together.
+func TestMissedSnapshotFitsThreeTimesTheData(t *testing.T) {
+	t.Parallel()
+	catchUpCase{path: missSnapshot, percent: 90, garbage: true}.run(t)
+}

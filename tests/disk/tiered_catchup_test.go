@@ -46,12 +46,6 @@ type catchUp struct {
 	keys int
 }
 
-// The node's old cold files, the leader's snapshot and the new cold files do not fit on the volume together.
-func TestMissedSnapshotFitsThreeTimesTheData(t *testing.T) {
-	t.Parallel()
-	catchUpCase{path: missSnapshot, percent: 90, garbage: true}.run(t)
-}
-
 // The volumes of both the node and the leader must hold a copy next to their cold files.
 func TestRebuildFitsThreeTimesTheData(t *testing.T) {
 	t.Parallel()

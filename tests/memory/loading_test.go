@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
-	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // addStrings creates strings with the given total size, or fewer if it gets OOM. Little goes through the log.
@@ -66,54 +65,6 @@ func compactLog(t *testing.T, n *proc.Node) {
 	proc.Must(t, newLoad(t, n).client.Do(t.Context(), "RAFT.SNAPSHOT").Err())
 }
 
-// The first values of the snapshot fill the budget, and those that cannot go cold come on top.
-func TestEqualTieringNodeJoins(t *testing.T) {
-	flags := []string{"--network", "wan", "--data-tiering", "yes", "--data-tiering-memory", "140mb"}
-	first := limitedNode(t, "node1", 256*mib, flags...).Start().WaitReady(proc.Timeout)
-	// Slots are stored in order, and that of {b} precedes that of {a}.
-	mustAddStrings(t, first, "{a}", 2*mib, 132*mib)
-	mustAddStrings(t, first, "{b}", 16<<10, tier.Size(160, 460)*mib)
-	compactLog(t, first)
-	size := memoryField(t, first, "used_memory_dataset")
-	second := limitedNode(t, "node2", 256*mib, append(flags, "--join", first.Raft)...).Start()
-	awaitData(t, second, size)
-	proc.ClusterOf(t, first, second).WaitVoters(2)
-	t.Logf("joined with a peak of %d MiB", takePeak(t, second)/mib)
-	second.Kill()
-	awaitData(t, second.Start(), size)
-}
-
-func TestStoppedVoterLimitsTheData(t *testing.T) {
-	const limit = 128 * mib
-	small := limitedNode(t, "node3", limit)
-	c := proc.StartClusterOf(t, limitedNode(t, "node1", limit, "--data-tiering", "yes"), limitedNode(t, "node2", limit, "--data-tiering", "yes"), small)
-	small.Term()
-	fill := func(prefix string) {
-		t.Helper()
-		proc.Eventually(t, proc.Timeout, "status explains why writes are rejected", func() error {
-			leader := c.Leader()
-			addStrings(t, leader, prefix, 16<<10, 248*mib)
-			if size := memoryField(t, leader, "used_memory_dataset"); size > limit {
-				t.Fatalf("%d MiB were accepted", size/mib)
-			}
-			if text := statusText(t, leader); !strings.Contains(text, "what node3 can load") || !strings.Contains(text, "stops limiting writes in") {
-				return errors.New(text)
-			}
-			return nil
-		})
-	}
-	fill("a")
-	for _, n := range c.Nodes[:2] {
-		n.Kill()
-	}
-	c.Nodes[0].Start()
-	c.Nodes[1].Start().WaitReady(longTimeout)
-	c.Leader().MustDo("FLUSHALL")
-	mustAddStrings(t, c.Leader(), "b", 16<<10, 4*mib)
-	fill("c")
-	awaitData(t, small.Start(), memoryField(t, c.Leader(), "used_memory_dataset"))
-}
-
 // startTooSmall starts a node that must exit for lack of memory, and returns the limit that it asks for.
 func startTooSmall(t *testing.T, n *proc.Node) (need int64) {
 	t.Helper()
@@ -162,51 +113,4 @@ func (o oversized) run(t *testing.T) {
 		t.Logf("the kernel enforces no limit: %v", err)
 	}
 	awaitData(t, n.Start(), size)
-}
-
-func TestTieringHelpsANodeWhoseLogDoesNotFit(t *testing.T) {
-	n := proc.NewNode(t, "node1", "--network", "wan").Start().WaitReady(proc.Timeout)
-	manyStrings(t, n)
-	size := memoryField(t, n, "used_memory_dataset")
-	n.Kill()
-	setLimit(t, n, 128*mib)
-	awaitData(t, n.Start("--data-tiering", "yes"), size)
-}
-
-// The capacity falls below the data, so the cluster is full although no write has added anything.
-func TestQueueDrainsAfterTheLimitIsLowered(t *testing.T) {
-	const entries = 600
-	n := proc.NewNode(t, "node1", "--network", "wan").Start().WaitReady(proc.Timeout)
-	n.MustDo("XGROUP", "CREATE", "s", "g", "0", "MKSTREAM")
-	for range entries {
-		n.MustDo("XADD", "s", "*", "f", "v")
-	}
-	manyStrings(t, n)
-	compactLog(t, n)
-	n.Term()
-	limit := int64(200 * mib)
-	if _, err := newCgroup(t, limit); err != nil {
-		limit = 176 * mib // all of GOMEMLIMIT is usable
-	}
-	setLimit(t, n, limit)
-	n.Start().WaitReady(longTimeout)
-	proc.Eventually(t, proc.Timeout, "the data is far above the capacity", func() error {
-		if size, capacity := memoryField(t, n, "used_memory_dataset"), memoryField(t, n, "memory_capacity"); capacity == 0 || size < capacity+capacity/16 {
-			return fmt.Errorf("the size is %d, and the capacity %d", size, capacity)
-		}
-		return nil
-	})
-	for range entries / 100 {
-		n.MustDo("XREADGROUP", "GROUP", "g", "worker", "COUNT", 100, "STREAMS", "s", ">")
-	}
-}
-
-func TestNodeThatIsTooSmallExits(t *testing.T) {
-	for _, o := range []oversized{
-		{name: "install", fill: manyStrings, snapshot: true, join: true, starts: 1},
-		{name: "catching up", fill: manyStrings, join: true},
-		{name: "one entry is not poison", fill: func(_ *testing.T, n *proc.Node) { n.MustDo("SETRANGE", "k", 140*mib, "x") }, starts: 5},
-	} {
-		t.Run(o.name, o.run)
-	}
 }

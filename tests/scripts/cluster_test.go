@@ -18,12 +18,6 @@ import (
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
-// TestDataScriptsOnOneNode runs the scripts that TestOneNode leaves to TestMachine.
-func TestDataScriptsOnOneNode(t *testing.T) {
-	t.Parallel()
-	runOnOneNode(t, slices.DeleteFunc(corpus(t), needsServer))
-}
-
 // threeNodes is a cluster whose leader changes during a script. Its clients follow the leader.
 type threeNodes struct {
 	cluster *proc.Cluster

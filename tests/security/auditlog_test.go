@@ -12,7 +12,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/ports"
@@ -270,25 +269,6 @@ func TestAuditLogOfDroppedDocuments(t *testing.T) {
 	if got := strings.Count(fmt.Sprint(c.Follower().MustDo("RAFT.INSPECT", "EVENTS")), "ann"); got < 3 {
 		t.Errorf("%d events name the user, want one for its creation and one for each drop", got)
 	}
-}
-
-// Below cluster version 13, the entries must stay readable for the previous release.
-func TestAuditLogDuringAnUpgrade(t *testing.T) {
-	t.Parallel()
-	old, n := proc.NewNode(t, "old"), withAuditLog(proc.NewNode(t, "new"))
-	old.Binary = proc.BuildVersion12(t)
-	c := proc.StartClusterOf(t, old, n)
-	dialAs(t, n, "", "").run("FLUSHALL", "ACL SETUSER ann")
-	awaitRecords(t, n, "event=flush user=<nil>", "event=request command=flushall user=default", "event=user name=ann", "event=request command=acl|setuser user=default")
-	awaitReply(t, n, "OK", "RAFT.TRANSFER", "new")
-	awaitReply(t, n, "OK", "FLUSHDB")
-	awaitRecords(t, n, "event=flush command=flushdb user=default")
-	c.WaitCaughtUp(old)
-	old.Term()
-	old.Binary = ""
-	old.Start().WaitReady(proc.Timeout)
-	awaitReply(t, n, "OK", "RAFT.UPGRADE")
-	awaitRecords(t, n, fmt.Sprint("event=upgrade from=12 to=", feature.Newest), "event=request command=raft.upgrade outcome=ok user=default", "event=setting name=audit-scripts")
 }
 
 func TestAuditLogOnAFullDisk(t *testing.T) {

@@ -20,12 +20,13 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // Under load, a cluster goes from the previous release to this build, back, forward again, and is finalized.
 func TestUpgradeRollBackAndFinalize(t *testing.T) {
 	t.Parallel()
-	for _, groups := range []int{1, 2} {
+	for _, groups := range tier.Size([]int{2}, []int{1, 2}) {
 		t.Run(fmt.Sprint(groups, " groups"), func(t *testing.T) {
 			t.Parallel()
 			previous, current := proc.BuildPrevious(t), proc.Build(t)

@@ -2,7 +2,10 @@
 
 package wire
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+)
 
 // TestLargeScenarios plays consecutive seeds, and some that have found faults.
 func TestLargeScenarios(t *testing.T) {
@@ -11,4 +14,12 @@ func TestLargeScenarios(t *testing.T) {
 		seeds = append(seeds, 1+seed)
 	}
 	compare(t, Targets, seeds...)
+}
+
+// Each of these scenarios keeps two cores busy. Side by side, they starve the nodes for longer than the election
+// timeout, so they run one at a time.
+func TestShortScenariosThatFillQueues(t *testing.T) {
+	for seed, targets := range largeRuns {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { compare(t, targets, seed) })
+	}
 }

@@ -41,14 +41,6 @@ func TestShortScenarios(t *testing.T) {
 	}
 }
 
-// Each of these scenarios keeps two cores busy. Side by side, they starve the nodes for longer than the election
-// timeout, so they run one at a time.
-func TestShortScenariosThatFillQueues(t *testing.T) {
-	for seed, targets := range largeRuns {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { compare(t, targets, seed) })
-	}
-}
-
 func TestShortScenariosCoverEverything(t *testing.T) {
 	behaviors, ops := slices.Clone(clientBehaviors), slices.Clone(operations)
 	for seed := range shortRuns {

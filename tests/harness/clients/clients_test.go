@@ -17,6 +17,10 @@ import (
 
 // TestMain builds raftkv and the drivers while the machine's network is available, in case go has
 // to download something. Then it runs the tests in a private network.
+// tested holds the clients of this tier. Only the nightly tier has the JVMs, which take long to start, and the
+// variants of Go libraries, each of which takes a minute to compile.
+var tested = tier.Size(slices.DeleteFunc(slices.Clone(All), func(c *Client) bool { return c.class != "" || len(c.build) > 1 }), All)
+
 func TestMain(m *testing.M) {
 	code, err := runTests(m)
 	if err != nil {
@@ -30,7 +34,7 @@ func runTests(m *testing.M) (code int, err error) {
 	if network.Inside() {
 		return proc.Main(m), nil
 	}
-	binary, err := Build(All)
+	binary, err := Build(tested)
 	if err != nil {
 		return 0, err
 	}
@@ -61,8 +65,7 @@ func TestClientsThroughKill(t *testing.T) {
 	p := paths(t)
 	plan, err := NewPlan("")
 	proc.Must(t, err)
-	// The JVMs take long to start, so only the nightly tier has them.
-	plan.Clients = tier.Size(slices.DeleteFunc(slices.Clone(All), func(c *Client) bool { return c.class != "" }), All)
+	plan.Clients = tested
 	for _, c := range plan.Clients {
 		need(t, c, p)
 	}
