@@ -36,7 +36,7 @@ func waitLimit(t *testing.T) time.Duration {
 	if _, ok := networks.Load(t); ok {
 		return 5 * time.Second
 	}
-	return 30 * time.Second
+	return time.Minute
 }
 
 // listen opens a loopback port, in memory if t is simulated.

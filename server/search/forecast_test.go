@@ -145,16 +145,20 @@ func TestStrideGrowsAfterALongWait(t *testing.T) {
 	r.count("i", "*")
 	defer r.pause()()
 	r.writeNumbers(0, 3000)
-	x := r.current().byName["i"]
-	x.wait = time.Second
-	if x.stride(t); r.Totals().Documents != 3000 {
+	if r.current().byName["i"].strideAfterWait(t, time.Second); r.Totals().Documents != 3000 {
 		t.Errorf("one stride indexed %d documents, want 3000", r.Totals().Documents)
 	}
 }
 
-// stride does the work of a paused worker.
+// stride does the work of a paused worker. Its length does not depend on how long the previous view really took.
 func (x *indexer) stride(t *testing.T) {
 	t.Helper()
+	x.strideAfterWait(t, 0)
+}
+
+func (x *indexer) strideAfterWait(t *testing.T, wait time.Duration) {
+	t.Helper()
+	x.wait = wait
 	if ran, _ := x.tryStride(); !ran {
 		t.Fatal("the index is in use")
 	}
