@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// SameReply reports whether two replies match, allowing for small TTL differences and key
-// order.
+// SameReply reports whether two replies match, allowing for small differences in times, and for the
+// order of keys.
 func SameReply(args []string, got, want []byte) bool {
 	if bytes.Equal(got, want) {
 		return true
@@ -19,6 +19,8 @@ func SameReply(args []string, got, want []byte) bool {
 		return Near(got, want, 2)
 	case "PTTL", "PEXPIRETIME":
 		return Near(got, want, 3000)
+	case "OBJECT":
+		return len(args) > 1 && strings.EqualFold(args[1], "IDLETIME") && Near(got, want, 2)
 	case "KEYS":
 		return slices.Equal(SortedLines(got), SortedLines(want))
 	case "MEMORY":
