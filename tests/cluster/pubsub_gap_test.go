@@ -104,21 +104,45 @@ func TestSubscriberWithAGapIsDisconnected(t *testing.T) {
 func TestOutputLimitRaisesTheQueuesBetweenNodes(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3, "--follower-mode", "forward", "--client-output-buffer-limit", "pubsub 128mb 0 0")
+	term := func() int64 {
+		status, err := c.Leader().Status()
+		proc.Must(t, err)
+		return status.Term
+	}
+	for _, publisher := range []func() *proc.Node{c.Leader, c.Follower} {
+		// On a busy machine, the script can stall the leader until it is replaced, which may lose the messages.
+		proc.Eventually(t, 5*proc.Timeout, "a run without a failover", func() error {
+			before := term()
+			err := publishLargeMessage(t, c, publisher())
+			if err != nil && term() == before {
+				t.Fatal(err)
+			}
+			return err
+		})
+	}
+}
+
+// publishLargeMessage publishes a message of 40 MiB and a short one from a script, and receives both at every node.
+func publishLargeMessage(t *testing.T, c *proc.Cluster, publisher *proc.Node) error {
 	var subscribers []rawSubscriber
 	for _, n := range c.Nodes {
-		subscribers = append(subscribers, subscribeRaw(t, n, "SUBSCRIBE", "news"))
+		s := subscribeRaw(t, n, "SUBSCRIBE", "news")
+		defer s.Close()
+		subscribers = append(subscribers, s)
 	}
 	const script = `redis.call('PUBLISH', 'news', string.rep(ARGV[1], 40)) return redis.call('PUBLISH', 'news', 'next')`
 	part := strings.Repeat("x", 1<<20)
-	for _, n := range []*proc.Node{c.Leader(), c.Follower()} {
-		n.MustDo("EVAL", script, 0, part)
-		for _, s := range subscribers {
-			if v, err := s.Receive(); err != nil || len(v.Elems[2].Str) != 40*len(part) {
-				t.Fatalf("the large message from %s is missing: %v", n.ID, err)
+	if _, err := publisher.Do("EVAL", script, 0, part); err != nil {
+		return err
+	}
+	for i, s := range subscribers {
+		for _, size := range []int{40 * len(part), len("next")} {
+			if v, err := s.Receive(); err != nil || len(v.Elems[2].Str) != size {
+				return fmt.Errorf("%s did not get the message of %d bytes from %s: %v", c.Nodes[i].ID, size, publisher.ID, err)
 			}
-			s.wantPayload("next")
 		}
 	}
+	return nil
 }
 
 func TestFailoverDisconnectsNoSubscriber(t *testing.T) {
