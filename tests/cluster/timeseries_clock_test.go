@@ -63,6 +63,29 @@ func TestSamplesWithoutATimeAreAllKept(t *testing.T) {
 	}
 }
 
+// A pipeline that quickly follows the reply to a blocked command must not be taken for input that arrived during the wait.
+func TestSampleAfterABlockedCommandIsNotBackdated(t *testing.T) {
+	t.Parallel()
+	n := proc.StartCluster(t, 1).Leader()
+	pusher := respclient.Open(t, n.RESP, proc.Timeout)
+	for i := range 5 {
+		const wait = 100 * time.Millisecond
+		conn := respclient.Open(t, n.RESP, proc.Timeout)
+		proc.Must(t, conn.Send("BLPOP list 0\r\n"))
+		awaitBlocked(t, n, 1)
+		time.Sleep(wait)
+		pushed := time.Now().UnixMilli()
+		proc.Must(t, pusher.Send("RPUSH list x\r\n"))
+		proc.Must(t, conn.Expect("*2\r\n$4\r\nlist\r\n$1\r\nx\r\n"))
+		sample, err := conn.Do(fmt.Sprintf("TS.ADD series%d * 1\r\nPING\r\n", i))
+		proc.Must(t, err)
+		proc.Must(t, sample.Err())
+		if early := pushed - sample.Int; early > wait.Milliseconds()/4 {
+			t.Errorf("the sample's time is %d ms before it was sent", early)
+		}
+	}
+}
+
 func TestBlockedReadReturnsItsSamplesAtTheTimeout(t *testing.T) {
 	t.Parallel()
 	c := proc.StartCluster(t, 3, "--follower-mode", "forward")

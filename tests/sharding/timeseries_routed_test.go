@@ -46,6 +46,7 @@ func TestRoutedSeries(t *testing.T) {
 	// The samples queue up behind a command that waits.
 	const samples = 50
 	proc.Must(t, conn.Send("TS.READ {g2}b - BLOCK 0 1\r\n"))
+	awaitReply(t, router, "blocked_clients:1", "INFO", "clients")
 	for range samples {
 		time.Sleep(3 * time.Millisecond)
 		proc.Must(t, conn.Send("TS.ADD {g2}c * 1\r\n"))

@@ -18,27 +18,26 @@ type arrivals struct {
 	commands       int   // length of the current pipeline; 0 without a connection
 	wall           int64 // read, converted to the Config.Wall clock; 0 until it is needed
 
-	used    bool // the client has sent a command that needs its arrival time
-	checked bool // queued is known, rather than guessed from finished
-	queued  bool // input was waiting when the previous pipeline ended
+	used   bool // the client has sent a command that needs its arrival time
+	queued bool // input was waiting when the previous pipeline ended
 }
 
 // BeginPipeline notes that a pipeline of the given number of commands was read at now.
 func (b *Batch) BeginPipeline(now int64, commands int) {
 	a := &b.arrivals
-	if !a.checked {
-		a.queued = now-a.finished <= 1
-	}
 	a.previous, a.read, a.commands, a.wall = a.read, now, commands, 0
 }
 
 // EndPipeline records whether more input arrived while the pipeline ran. It must be called before the replies are
 // sent. After that, pending input could also be the client's response to those replies.
 func (b *Batch) EndPipeline() {
-	const slow = 2 // milliseconds; a shorter wait is not worth a system call
-	if a := &b.arrivals; a.used && b.In != nil {
-		a.checked, a.queued = true, a.finished-a.read >= slow && b.In.Pending()
+	// The check takes a system call, so it follows only a slow pipeline. Most clients never need an arrival time, and
+	// have a higher threshold. It suffices for their first samples, because a series may run 10 ms ahead of the clock.
+	a, slowMS := &b.arrivals, int64(10)
+	if a.used {
+		slowMS = 2
 	}
+	a.queued = a.finished-a.read >= slowMS && b.In != nil && b.In.Pending()
 }
 
 func usesArrival(decl *spec.Command) bool {
