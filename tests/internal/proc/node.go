@@ -185,9 +185,13 @@ func (n *Node) Client() *redis.Client {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.client == nil {
-		n.client = redis.NewClient(&redis.Options{Addr: n.RESP, MaxRetries: -1, DisableIdentity: true, DialTimeout: Timeout, ReadTimeout: Timeout, TLSConfig: n.TLS, Password: n.Password})
+		n.client = n.newClient()
 	}
 	return n.client
+}
+
+func (n *Node) newClient() *redis.Client {
+	return redis.NewClient(&redis.Options{Addr: n.RESP, MaxRetries: -1, DisableIdentity: true, DialTimeout: Timeout, ReadTimeout: Timeout, TLSConfig: n.TLS, Password: n.Password})
 }
 
 // SetPassword makes Client and Do log in with another password.
@@ -205,11 +209,18 @@ func (n *Node) closeClient() {
 	}
 }
 
-// Do runs a command on this node.
+// Do runs a command on this node. A node that has been without a leader may refuse a write on an older connection. Do
+// then sends it on a new one, so that a test does not depend on how long an election took.
 func (n *Node) Do(args ...any) (any, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
 	defer cancel()
-	return n.Client().Do(ctx, args...).Result()
+	reply, err := n.Client().Do(ctx, args...).Result()
+	if redis.IsClusterDownError(err) && strings.HasSuffix(err.Error(), "connect again") {
+		fresh := n.newClient()
+		defer fresh.Close()
+		return fresh.Do(ctx, args...).Result()
+	}
+	return reply, err
 }
 
 // MustDo is like Do but fails the test on error.
