@@ -15,7 +15,7 @@ require (
 	github.com/blevesearch/snowballstem v0.9.0
 	github.com/coreos/go-systemd/v22 v22.8.0
 	github.com/dustin/go-humanize v1.1.0
-	github.com/go-ego/gse v1.3.3
+	github.com/go-ego/gse v1.3.4
 	github.com/goccy/go-yaml v1.19.2
 	github.com/golang/geo v0.0.0-20261029132150-f51d36688936
 	github.com/hashicorp/go-hclog v1.6.3
