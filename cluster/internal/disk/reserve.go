@@ -135,6 +135,10 @@ func (d *Disk) FitsMetadata(size, allowance int64) bool {
 	keep := min(s.Base, DefaultReserve(s.Total)) / 2
 	if size > maxSmallMetadata {
 		keep += s.Snapshot
+	} else if d.cfg.Compactor.Compacting() {
+		// Free space is lowest just before a compaction ends. Whether it succeeds or fails, it then deletes one of the two
+		// snapshots, which restores the space for deletes.
+		keep = 0
 	}
 	return d.allocatable()-appendCost*size >= keep && allowance-size >= d.ballastSize()/appendCost && d.hasSpace(int(size))
 }

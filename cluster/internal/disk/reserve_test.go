@@ -83,20 +83,23 @@ func TestMetadataLeavesSpaceForDeletes(t *testing.T) {
 	for _, tt := range []struct {
 		name                                  string
 		flag, free, snapshot, size, allowance int64
-		want                                  bool
+		compacting, want                      bool
 	}{
 		{name: "first half of the reserve", free: 33 * mib, size: 100, allowance: unlimited, want: true},
 		{name: "second half of the reserve", free: 32 * mib, size: 100, allowance: unlimited},
 		{name: "large change", free: 40 * mib, size: 5 * mib, allowance: unlimited},
 		{name: "large change in the next snapshot's space", free: 60 * mib, snapshot: 30 * mib, size: 5000, allowance: unlimited},
 		{name: "small change in the next snapshot's space", free: 60 * mib, snapshot: 30 * mib, size: 100, allowance: unlimited, want: true},
+		{name: "small change at the end of a compaction", free: 10 * mib, size: 100, allowance: unlimited, compacting: true, want: true},
+		{name: "large change at the end of a compaction", free: 10 * mib, size: 5000, allowance: unlimited, compacting: true},
+		{name: "no space at the end of a compaction", size: 100, allowance: unlimited, compacting: true},
 		{name: "large fixed reserve", flag: 500 * mib, free: 33 * mib, size: 100, allowance: unlimited, want: true},
 		{name: "small fixed reserve", flag: 8 * mib, free: 5 * mib, size: 100, allowance: unlimited, want: true},
 		{name: "followers have space", free: 500 * mib, size: 100, allowance: 3 * mib, want: true},
 		{name: "followers have space only for deletes", free: 500 * mib, size: 100, allowance: mib},
 	} {
 		d := newTestDisk(t)
-		d.cfg.Reserve, d.compactor = tt.flag, fakeCompactor{needs: tt.snapshot}
+		d.cfg.Reserve, d.compactor = tt.flag, fakeCompactor{tt.snapshot, tt.compacting}
 		d.measureAt(tt.free, 1024*mib)
 		if got := d.FitsMetadata(tt.size, tt.allowance); got != tt.want {
 			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
