@@ -16,6 +16,8 @@ const (
 	appendCost = 2
 	// Changes of metadata up to maxSmallMetadata bytes, such as deleting a user, may use the next snapshot's space.
 	maxSmallMetadata = 4 << 10
+	// maxOverdraft limits the total size of the small changes that use the space reserved for deletes.
+	maxOverdraft = 64 << 10
 	// maxDelay is how long one entry waits for space. A follower answers heartbeats during a write for
 	// twice as long.
 	maxDelay      = 500 * time.Millisecond
@@ -127,20 +129,27 @@ func (d *Disk) ClaimForDeletes(size, unused int64, flush bool) bool {
 	return d.claim(appendCost*size, 0, keep)
 }
 
-// FitsMetadata reports whether a full disk can take size more bytes of changes to users, settings and the like.
+// ClaimForMetadata reports whether a full disk can take size more bytes of changes to users, settings and the like.
 // allowance is the DeleteAllowance of the followers that a quorum needs. Such changes free nothing, so they leave
-// space for deletes on all those nodes, and never release the ballast.
-func (d *Disk) FitsMetadata(size, allowance int64) bool {
-	s := d.Space()
+// space for deletes on all those nodes, and do not claim the ballast.
+func (d *Disk) ClaimForMetadata(size, allowance int64) bool {
+	s, left := d.Space(), d.allocatable()-appendCost*size
 	keep := min(s.Base, DefaultReserve(s.Total)) / 2
 	if size > maxSmallMetadata {
 		keep += s.Snapshot
-	} else if d.cfg.Compactor.Compacting() {
-		// Free space is lowest just before a compaction ends. Whether it succeeds or fails, it then deletes one of the two
-		// snapshots, which restores the space for deletes.
-		keep = 0
 	}
-	return d.allocatable()-appendCost*size >= keep && allowance-size >= d.ballastSize()/appendCost && d.hasSpace(int(size))
+	if !d.hasSpace(int(size)) {
+		return false
+	}
+	if left >= keep && allowance-size >= d.ballastSize()/appendCost {
+		d.overdraft.Store(0)
+		return true
+	}
+	// Free space falls below those limits just before a compaction ends, when it must still be possible to revoke access.
+	if keep = d.ballastSize(); d.hasBallast.Load() {
+		keep = maxSmallAppend
+	}
+	return size <= min(maxSmallMetadata, allowance) && left >= keep && d.overdraft.Add(size) <= maxOverdraft
 }
 
 // DeleteAllowance returns the bytes of deletes that a follower can store and still keep the space that

@@ -83,26 +83,57 @@ func TestMetadataLeavesSpaceForDeletes(t *testing.T) {
 	for _, tt := range []struct {
 		name                                  string
 		flag, free, snapshot, size, allowance int64
-		compacting, want                      bool
+		want                                  bool
 	}{
 		{name: "first half of the reserve", free: 33 * mib, size: 100, allowance: unlimited, want: true},
 		{name: "second half of the reserve", free: 32 * mib, size: 100, allowance: unlimited},
 		{name: "large change", free: 40 * mib, size: 5 * mib, allowance: unlimited},
 		{name: "large change in the next snapshot's space", free: 60 * mib, snapshot: 30 * mib, size: 5000, allowance: unlimited},
 		{name: "small change in the next snapshot's space", free: 60 * mib, snapshot: 30 * mib, size: 100, allowance: unlimited, want: true},
-		{name: "small change at the end of a compaction", free: 10 * mib, size: 100, allowance: unlimited, compacting: true, want: true},
-		{name: "large change at the end of a compaction", free: 10 * mib, size: 5000, allowance: unlimited, compacting: true},
-		{name: "no space at the end of a compaction", size: 100, allowance: unlimited, compacting: true},
 		{name: "large fixed reserve", flag: 500 * mib, free: 33 * mib, size: 100, allowance: unlimited, want: true},
 		{name: "small fixed reserve", flag: 8 * mib, free: 5 * mib, size: 100, allowance: unlimited, want: true},
 		{name: "followers have space", free: 500 * mib, size: 100, allowance: 3 * mib, want: true},
 		{name: "followers have space only for deletes", free: 500 * mib, size: 100, allowance: mib},
 	} {
 		d := newTestDisk(t)
-		d.cfg.Reserve, d.compactor = tt.flag, fakeCompactor{tt.snapshot, tt.compacting}
+		d.cfg.Reserve, d.compactor = tt.flag, fakeCompactor{needs: tt.snapshot}
 		d.measureAt(tt.free, 1024*mib)
-		if got := d.FitsMetadata(tt.size, tt.allowance); got != tt.want {
+		d.overdraft.Store(maxOverdraft)
+		if got := d.ClaimForMetadata(tt.size, tt.allowance); got != tt.want {
 			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+// A few small changes may use the space for deletes, so that access can be revoked while a compaction ends.
+func TestMetadataOverdraft(t *testing.T) {
+	const unlimited, small = math.MaxInt64, maxSmallMetadata
+	d := newTestDisk(t)
+	for _, tt := range []struct {
+		name                        string
+		free, size, allowance, want int64 // want is the total size of the accepted changes
+		noBallast                   bool
+	}{
+		{name: "leader", free: mib, size: small, allowance: unlimited, want: maxOverdraft},
+		{name: "followers", free: 500 * mib, size: small, allowance: mib, want: maxOverdraft},
+		{name: "large changes", free: mib, size: small + 1, allowance: unlimited},
+		{name: "only the ballast is left", free: maxSmallAppend, size: small, allowance: unlimited},
+		{name: "the ballast has been released", free: 3 * mib, size: small, allowance: unlimited, noBallast: true},
+		{name: "followers refuse deletes", free: 500 * mib, size: small},
+	} {
+		if d.measureAt(500*mib, 1024*mib); !d.ClaimForMetadata(small, unlimited) { // this resets the overdraft
+			t.Fatalf("%s: a change was refused with ample space", tt.name)
+		}
+		if tt.noBallast {
+			d.dropBallast()
+		}
+		d.measureAt(tt.free, 1024*mib)
+		var got int64
+		for got < mib && d.ClaimForMetadata(tt.size, tt.allowance) {
+			got += tt.size
+		}
+		if got != tt.want {
+			t.Errorf("%s: accepted %d bytes, want %d", tt.name, got, tt.want)
 		}
 	}
 }

@@ -58,7 +58,7 @@ func (p *Proposer) admitToReserve(items []*batch.Item) []*batch.Item {
 		case deletes:
 			fits = size <= allowance && p.Disk.ClaimForDeletes(size, unused, false)
 		case changesMetadata:
-			fits = p.Disk.FitsMetadata(size, allowance)
+			fits = p.Disk.ClaimForMetadata(size, allowance)
 		case mayAdd:
 			return !it.System // the cluster's own commands, such as the steps of a slot move, always pass
 		}
