@@ -31,8 +31,9 @@ func (b *Batch) BeginPipeline(now int64, commands int) {
 // EndPipeline records whether more input arrived while the pipeline ran. It must be called before the replies are
 // sent. After that, pending input could also be the client's response to those replies.
 func (b *Batch) EndPipeline() {
-	// The check takes a system call, so it follows only a slow pipeline. Most clients never need an arrival time, and
-	// have a higher threshold. It suffices for their first samples, because a series may run 10 ms ahead of the clock.
+	// The check takes a system call, so it follows only a slow pipeline. A client that has not needed an arrival time yet
+	// has a higher threshold, equal to minLead in package timeseries. A shorter delay cannot make its first samples
+	// collide, because a series may run that far ahead of the clock.
 	a, slowMS := &b.arrivals, int64(10)
 	if a.used {
 		slowMS = 2
