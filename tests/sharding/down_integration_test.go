@@ -3,6 +3,7 @@
 package sharding
 
 import (
+	"fmt"
 	"strings"
 	"syscall"
 	"testing"
@@ -31,6 +32,44 @@ func TestIsolatedFormerLeaderNamesAnotherMaster(t *testing.T) {
 		t.Errorf("got %q, want another node than %s first", master, former.RESP)
 	}
 	c.send("CLUSTER NODES").want("myself,slave")
+}
+
+// TCP may deliver a write after a partition, when its client has long continued on another connection.
+func TestRoutedWritesFromBeforeAnOutageAreRefused(t *testing.T) {
+	t.Parallel()
+	const refused = "CLUSTERDOWN The cluster has no leader: this node was cut off after the connection opened; connect again"
+	s := proc.StartSharded(t, 1, 1, "--follower-mode", "forward")
+	g2 := s.Add("g2", 2)
+	s.WaitBalanced()
+	n, leader := g2.Follower(), g2.Leader()
+	n.Kill()
+	n.Start("--leader-wait", "1s").WaitReady(proc.Timeout)
+	probe := dialPlain(t, n)
+	s.Home.Nodes[0].MustDo("RPUSH", "bar", "a") // bar belongs to home
+
+	old := map[string]plain{}
+	for _, write := range []string{"DEL bar", "BLPOP bar 0", "MULTI; DEL bar; EXEC", "FLUSHALL"} {
+		old[write] = dialPlain(t, n)
+		old[write].do("PING", "PONG")
+	}
+	leader.Kill()
+	proc.Eventually(t, proc.Timeout, "a refused write", func() error {
+		probe.send("PERSIST bar")
+		if got := probe.next(); got != refused {
+			return fmt.Errorf("got %s, want %s", got, refused)
+		}
+		return nil
+	})
+	for write, c := range old {
+		c.send(write)
+		for range strings.Count(write, ";") { // MULTI and the queued command
+			c.next()
+		}
+		if got := c.next(); got != refused {
+			t.Errorf("%s: got %s, want %s", write, got, refused)
+		}
+	}
+	dialPlain(t, n).do("RPUSH bar b", "2")
 }
 
 func TestApplicationStartsWhileAGroupIsDown(t *testing.T) {

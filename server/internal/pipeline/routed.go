@@ -123,6 +123,9 @@ func (b *Batch) makeCall(it *item) bool {
 		r.Caller.ReportsReads = true
 		b.Tracker.trackDeclared(it)
 	}
+	if r.Writes && b.Refusal == nil {
+		b.Refusal = b.Route.ConfirmRoutedWrite()
+	}
 	err := b.Refusal
 	if it.txn == nil {
 		r.Decl, r.Args, r.Split, r.ShortReply = it.decl, it.args, it.outcome.placement == route.Split, hasShortReply(it.decl, it.args)

@@ -74,11 +74,26 @@ func (c *Config) ObserveLeader(self, known bool) {
 // WasCutOff reports whether this node would propose or forward a write, but has had an outage since the client connected.
 // If so, the caller must first wait for a leader and call ConfirmWrite.
 func (r *Route) WasCutOff() bool {
-	if r.outlived.begun == r.cfg.outages.begun.Load() || !r.outlived.connected || r.port.Routed {
+	if !r.predatesOutage() {
 		return false
 	}
 	_, self, _ := r.cfg.Topology.Leader()
 	return self || r.Forwards()
+}
+
+// ConfirmRoutedWrite is like ConfirmWrite, for a write that the router sends. The caller does not wait for a leader,
+// because other groups must stay writable while this one is down. On a new connection, the write succeeds.
+func (r *Route) ConfirmRoutedWrite() error {
+	if !r.predatesOutage() {
+		return nil
+	}
+	return r.ConfirmWrite()
+}
+
+// predatesOutage reports whether an outage has begun since the client connected, or since its last confirmed write. The
+// node that routes a command checks that for the client, so a routed session never does.
+func (r *Route) predatesOutage() bool {
+	return r.outlived.begun != r.cfg.outages.begun.Load() && r.outlived.connected && !r.port.Routed
 }
 
 // ConfirmWrite returns an error if the client may have given up on its write, and written through another leader. The

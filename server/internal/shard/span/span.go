@@ -76,6 +76,11 @@ func (r *Runner) gather(s *session.Session, decl *spec.Command, args [][]byte, w
 
 func (r *Runner) inEachGroup(s *session.Session, decl *spec.Command, args [][]byte, w *resp.Writer) error {
 	err := s.Batch().UseRouter(nil, func(ctx context.Context, c *router.Client, caller router.Caller) error {
+		if decl.IsFlush() {
+			if err := s.Batch().Route.ConfirmRoutedWrite(); err != nil {
+				return err
+			}
+		}
 		return c.Keyspace(ctx, caller, router.KeyspaceCommand{Reach: decl.Reach, Args: args}, w)
 	})
 	if !decl.IsFlush() {
