@@ -77,7 +77,7 @@ type Disk struct {
 
 	measured    atomic.Pointer[Space] // at the last Measure, or nil
 	appended    atomic.Int64          // bytes that this process has added to the log
-	overdraft   atomic.Int64          // bytes of metadata claimed beyond the usual limits since a change was within them
+	overdraft   atomic.Int64          // the part of maxOverdraft that is used
 	hasBallast  atomic.Bool
 	remeasuring atomic.Bool
 

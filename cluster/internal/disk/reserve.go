@@ -16,7 +16,7 @@ const (
 	appendCost = 2
 	// Changes of metadata up to maxSmallMetadata bytes, such as deleting a user, may use the next snapshot's space.
 	maxSmallMetadata = 4 << 10
-	// maxOverdraft limits the total size of the small changes that use the space reserved for deletes.
+	// maxOverdraft limits the total size of the small changes that use the space for deletes.
 	maxOverdraft = 64 << 10
 	// maxDelay is how long one entry waits for space. A follower answers heartbeats during a write for
 	// twice as long.
@@ -129,28 +129,35 @@ func (d *Disk) ClaimForDeletes(size, unused int64, flush bool) bool {
 	return d.claim(appendCost*size, 0, keep)
 }
 
-// ClaimForMetadata reports whether a full disk can take size more bytes of changes to users, settings and the like.
-// allowance is the DeleteAllowance of the followers that a quorum needs. Such changes free nothing, so they leave
-// space for deletes on all those nodes, and do not claim the ballast.
-func (d *Disk) ClaimForMetadata(size, allowance int64) bool {
-	s, left := d.Space(), d.allocatable()-appendCost*size
-	keep := min(s.Base, DefaultReserve(s.Total)) / 2
-	if size > maxSmallMetadata {
-		keep += s.Snapshot
-	}
-	if !d.hasSpace(int(size)) {
+// ClaimForMetadata reports whether a full disk can take a change of size bytes to users, settings and the like, after
+// the bytes that the same entry has claimed. allowance is the DeleteAllowance of the followers that a quorum needs. Such
+// changes free nothing, so they leave space for deletes on all those nodes, and do not claim the ballast.
+func (d *Disk) ClaimForMetadata(size, claimed, allowance int64) bool {
+	total := claimed + size
+	if !d.hasSpace(int(total)) {
 		return false
 	}
-	if left >= keep && allowance-size >= d.ballastSize()/appendCost {
-		d.overdraft.Store(0)
+	s, left, allowance := d.Space(), d.allocatable()-appendCost*total, allowance-total
+	keep := min(s.Base, DefaultReserve(s.Total)) / 2
+	if total > maxSmallMetadata {
+		keep += s.Snapshot
+	}
+	if left >= keep && allowance >= d.ballastSize()/appendCost {
 		return true
 	}
 	// Free space falls below those limits just before a compaction ends, when it must still be possible to revoke access.
 	if keep = d.ballastSize(); d.hasBallast.Load() {
 		keep = maxSmallAppend
 	}
-	return size <= min(maxSmallMetadata, allowance) && left >= keep && d.overdraft.Add(size) <= maxOverdraft
+	if size > min(maxSmallMetadata, maxOverdraft-d.overdraft.Load()) || left < keep || allowance < maxSmallAppend {
+		return false
+	}
+	d.overdraft.Add(size)
+	return true
 }
+
+// ResetOverdraft makes all of maxOverdraft available again. The leader calls it while it accepts writes.
+func (d *Disk) ResetOverdraft() { d.overdraft.Store(0) }
 
 // DeleteAllowance returns the bytes of deletes that a follower can store and still keep the space that
 // ClaimForDeletes keeps for FLUSHALL. unused is the space within the log's own files.

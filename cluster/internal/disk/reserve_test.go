@@ -99,7 +99,7 @@ func TestMetadataLeavesSpaceForDeletes(t *testing.T) {
 		d.cfg.Reserve, d.compactor = tt.flag, fakeCompactor{needs: tt.snapshot}
 		d.measureAt(tt.free, 1024*mib)
 		d.overdraft.Store(maxOverdraft)
-		if got := d.ClaimForMetadata(tt.size, tt.allowance); got != tt.want {
+		if got := d.ClaimForMetadata(tt.size, 0, tt.allowance); got != tt.want {
 			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
 		}
 	}
@@ -119,17 +119,16 @@ func TestMetadataOverdraft(t *testing.T) {
 		{name: "large changes", free: mib, size: small + 1, allowance: unlimited},
 		{name: "only the ballast is left", free: maxSmallAppend, size: small, allowance: unlimited},
 		{name: "the ballast has been released", free: 3 * mib, size: small, allowance: unlimited, noBallast: true},
-		{name: "followers refuse deletes", free: 500 * mib, size: small},
+		{name: "followers have only their ballast", free: 500 * mib, size: small, allowance: maxSmallAppend / 2},
 	} {
-		if d.measureAt(500*mib, 1024*mib); !d.ClaimForMetadata(small, unlimited) { // this resets the overdraft
-			t.Fatalf("%s: a change was refused with ample space", tt.name)
-		}
+		d.measureAt(500*mib, 1024*mib)
+		d.ResetOverdraft()
 		if tt.noBallast {
 			d.dropBallast()
 		}
 		d.measureAt(tt.free, 1024*mib)
 		var got int64
-		for got < mib && d.ClaimForMetadata(tt.size, tt.allowance) {
+		for got < mib && d.ClaimForMetadata(tt.size, 0, tt.allowance) {
 			got += tt.size
 		}
 		if got != tt.want {

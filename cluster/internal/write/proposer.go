@@ -180,6 +180,8 @@ func (p *Proposer) proposeOne() {
 	items := p.rejectUnsupported(p.Outbox.Queue.Take(p.EntrySize()))
 	if p.Disk.RejectsWrites() {
 		items = p.admitToReserve(items)
+	} else {
+		p.Disk.ResetOverdraft()
 	}
 	if len(items) != 1 || !p.needsChunking(items[0]) {
 		p.proposeWhole(items)

@@ -58,7 +58,7 @@ func (p *Proposer) admitToReserve(items []*batch.Item) []*batch.Item {
 		case deletes:
 			fits = size <= allowance && p.Disk.ClaimForDeletes(size, unused, false)
 		case changesMetadata:
-			fits = p.Disk.ClaimForMetadata(size, allowance)
+			fits = p.Disk.ClaimForMetadata(int64(it.Size), int64(claimed), allowance)
 		case mayAdd:
 			return !it.System // the cluster's own commands, such as the steps of a slot move, always pass
 		}
