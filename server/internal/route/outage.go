@@ -87,11 +87,15 @@ func (r *Route) ConfirmRoutedWrite() error {
 	if !r.predatesOutage() {
 		return nil
 	}
+	if !r.cfg.outages.settled() { // the client could reach other groups even if this one had no other leader
+		r.misrouted = true
+		return errCutOff
+	}
 	return r.ConfirmWrite()
 }
 
-// predatesOutage reports whether an outage has begun since the client connected, or since its last confirmed write. The
-// node that routes a command checks that for the client, so a routed session never does.
+// predatesOutage reports whether an outage has begun since the client connected, or since its last confirmed write. It
+// returns false for a routed session, because the node that routes the command has already checked.
 func (r *Route) predatesOutage() bool {
 	return r.outlived.begun != r.cfg.outages.begun.Load() && r.outlived.connected && !r.port.Routed
 }
