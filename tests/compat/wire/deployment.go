@@ -82,6 +82,9 @@ func (d *deployment) start(target string) (err error) {
 	case "tls":
 		err = d.startTLS()
 	}
+	if err == nil { // a new node starts Raft at its first write, which a scenario must not have to wait for
+		err = d.await(d.node(0), "DEL", "missing")
+	}
 	for _, n := range d.nodes {
 		if err == nil {
 			err = d.await(n, "DBSIZE")
