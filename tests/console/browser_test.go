@@ -25,6 +25,9 @@ import (
 const scriptTimeout = 15 * time.Minute
 
 // browse runs a script from testdata. It gets settings as JSON.
+//
+// The calling test must not be parallel. Playwright starts each browser in a session of its own, and Linux shares the
+// CPU equally among sessions. So four browsers would leave a fifth of it to all nodes, scripts and other tests together.
 func browse(t *testing.T, script string, settings map[string]any) {
 	t.Helper()
 	chromium, err := exec.LookPath("chromium")
@@ -33,13 +36,14 @@ func browse(t *testing.T, script string, settings map[string]any) {
 	}
 	modules, err := filepath.Abs("../../.build/console/node_modules")
 	proc.Must(t, err)
+	t.Setenv("NODE_PATH", modules) // panics in a parallel test
 	settings["chromium"], settings["timeout"] = chromium, proc.Timeout.Milliseconds()
 	text, err := json.Marshal(settings)
 	proc.Must(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), scriptTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "node", filepath.Join("testdata", script), string(text))
-	cmd.Env, cmd.WaitDelay = append(os.Environ(), "NODE_PATH="+modules), 5*time.Second
+	cmd.WaitDelay = 5 * time.Second
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", script, err, out)
@@ -49,7 +53,6 @@ func browse(t *testing.T, script string, settings map[string]any) {
 
 // The pages are served by a follower, behind a proxy that adds a path prefix and rewrites Host.
 func TestPages(t *testing.T) {
-	t.Parallel()
 	c := proc.StartCluster(t, 3, stable, "--backup-to", t.TempDir(), "--slowlog-log-slower-than", "0")
 	leader, follower := c.Leader(), c.Follower()
 	members := tier.Size(20_000, 1_000_000)
@@ -73,7 +76,6 @@ func TestPages(t *testing.T) {
 
 // The browser is in another time zone than the shell that runs the restore.
 func TestEditsAndRestore(t *testing.T) {
-	t.Parallel()
 	archive, out := t.TempDir(), filepath.Join(t.TempDir(), "out")
 	n := proc.NewNode(t, "node1", "--backup-to", archive).Start().WaitReady(proc.Timeout)
 	restores := func(want string, args ...string) {
@@ -98,14 +100,12 @@ func TestEditsAndRestore(t *testing.T) {
 }
 
 func TestDocumentsAndSketches(t *testing.T) {
-	t.Parallel()
 	n := proc.NewNode(t, "node1").Start().WaitReady(proc.Timeout)
 	browse(t, "documents.js", map[string]any{"url": n.URL("/")})
 }
 
 // The script kills the leader, then the other follower, and then its own node.
 func TestFailover(t *testing.T) {
-	t.Parallel()
 	c := proc.StartCluster(t, 3, stable)
 	nodes := map[string]any{}
 	for _, n := range c.Nodes {
@@ -124,7 +124,6 @@ func TestFailover(t *testing.T) {
 
 // The script sees a slow move, and then kills its target.
 func TestGroups(t *testing.T) {
-	t.Parallel()
 	s := proc.StartSharded(t, 2, 1)
 	home, other := s.Home.Leader(), s.Groups["g2"].Leader()
 	for i := range 64 {
@@ -139,7 +138,6 @@ func TestGroups(t *testing.T) {
 }
 
 func TestRoutedGroups(t *testing.T) {
-	t.Parallel()
 	home := proc.StartSharded(t, 2, 1, "--follower-mode", "forward").Home.Leader()
 	for _, key := range []string{"{b}home", "{a}other", "{a}third"} {
 		home.MustDo("SET", key, "v")

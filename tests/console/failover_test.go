@@ -14,7 +14,6 @@ import (
 
 // The script kills the leader during a subscription, and the next leader during a deletion. Then it restarts its own node.
 func TestPubSubAndDeletionAcrossFailovers(t *testing.T) {
-	t.Parallel()
 	const keys = 20_000
 	c := proc.StartCluster(t, 3, stable)
 	own := c.Follower()

@@ -10,7 +10,6 @@ import (
 
 // A follower serves the pages, to a narrow window.
 func TestPubSubAndDeletionByPrefix(t *testing.T) {
-	t.Parallel()
 	c := proc.StartCluster(t, 2, stable)
 	c.Leader().MustDo("ACL", "SETUSER", "app", "on", ">app", "~app:mine:*", "&app:*", "+@read", "+@write", "+@pubsub")
 	browse(t, "live.js", map[string]any{"url": c.Follower().URL("/"), "leader": c.Leader().URL("/pipeline")})

@@ -13,7 +13,6 @@ import (
 
 // A follower serves the pages. Database 0 has few, odd keys, and database 1 has one prefix for each key.
 func TestKeyTreeAndConsumerGroups(t *testing.T) {
-	t.Parallel()
 	const markup = `<img src=x onerror=alert(1)>`
 	c := proc.StartCluster(t, 3, stable)
 	leader := c.Leader()

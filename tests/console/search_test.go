@@ -9,7 +9,6 @@ import (
 )
 
 func TestSearchPage(t *testing.T) {
-	t.Parallel()
 	const markup = `<img src=x onerror=alert(1)>`
 	n := proc.NewNode(t, "node1").Start().WaitReady(proc.Timeout)
 	n.MustDo("FT.CREATE", "books", "PREFIX", 1, "book:", "SCHEMA", "title", "TEXT", "WEIGHT", 2, "year", "NUMERIC", "SORTABLE",
