@@ -11,11 +11,11 @@ TAGGED := sh "$(CURDIR)/tests/tools/tagged.sh"
 # These repeat one sequence of file operations for each point of failure; make test runs them.
 CRASH_MATRICES := TestMigrate|TestRecoverCrashes|TestSegmentsCrashAtEveryStep|TestSegmentsCrashEncrypted|TestSegmentsCrashInRekey|TestEveryBitFlipIsFound|TestDamagedPages
 RACE_SKIP = $(CRASH_MATRICES)|$(shell grep '^Test' tests/tools/slow-in-race.txt | paste -sd '|' -)
-# Tests of real nodes mostly wait. The slowest start first, and a small machine gets extra jobs to use that time.
+# The slowest packages start first. The quick tier's tests of real nodes mostly wait, so a small machine gets extra jobs to
+# use that time. The integration tier keeps the cores busy without them, and more jobs would only starve its nodes.
 SLOWEST := ./fsm ./cluster ./tests/cluster ./server ./tests/security ./tests/sharding
 SLOWEST_INTEGRATION := ./tests/memory ./tests/cluster ./tests/sharding ./server
 MIN_JOBS := $(if $(filter 1 2 3,$(shell getconf _NPROCESSORS_ONLN)),-p 4)
-MIN_INTEGRATION_JOBS := $(if $(filter 1 2,$(shell getconf _NPROCESSORS_ONLN)),-p 3)
 # The programs of the harness module run in the repository's root, so that relative paths work.
 HARNESS = $(GO) build -C tests/harness -o ../../.build/bin/$@ ./$(1) && .build/bin/$@
 # bash keeps the user's group IDs in GROUPS, so only a value on make's command line counts.
@@ -63,8 +63,8 @@ deps: ## install what the targets below need, with apt-get, npm, pip, Maven and 
 	@sh tests/tools/deps.sh $(or $(FOR),integration)
 integration: ## test with real Redis, frameworks, the manual's examples and upgrades; needs root
 	@$(GO) run ./tests/internal/cgroup/check
-	@tests=$$($(TAGGED) integration $(SLOWEST_INTEGRATION)) && $(TEST) -vet=off $(MIN_INTEGRATION_JOBS) -timeout 40m $$tests
-	@cd tests/harness && $(TEST) -vet=off $(MIN_INTEGRATION_JOBS) -timeout 20m ./...
+	@tests=$$($(TAGGED) integration $(SLOWEST_INTEGRATION)) && $(TEST) -vet=off -timeout 40m $$tests
+	@cd tests/harness && $(TEST) -vet=off -timeout 20m ./...
 verify: ## run make deps, test, lint, race, integration and instructions CHECK=1, as CI does
 	@bash .ci/run
 nightly: ## run every test at full size, and the fuzzers, or one PART of them; needs root
