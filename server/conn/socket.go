@@ -14,7 +14,9 @@ import (
 type socketReader struct {
 	raw     syscall.RawConn
 	try     func(fd uintptr) bool // tryRead, bound once to avoid an allocation per read
-	checker firstBytesChecker     // nil after the first read
+	peek    func(fd uintptr)      // sets pending; bound for the same reason
+	pending bool
+	checker firstBytesChecker // nil after the first read
 	buffers request.BufferSource
 	data    []byte
 	err     error
@@ -32,6 +34,7 @@ func newSocketReader(nc net.Conn) *socketReader {
 	}
 	s := &socketReader{raw: raw}
 	s.try = s.tryRead
+	s.peek = func(fd uintptr) { s.pending = readable(fd) }
 	s.checker, _ = nc.(firstBytesChecker)
 	return s
 }
@@ -76,6 +79,9 @@ func (s *socketReader) readArrived(b []byte) (n int) {
 }
 
 func (s *socketReader) awaitReadable() error { return s.raw.Read(readable) }
+
+// hasInput reports whether a read would return without waiting.
+func (s *socketReader) hasInput() bool { return s.raw.Control(s.peek) == nil && s.pending }
 
 func readable(fd uintptr) bool {
 	var b [1]byte

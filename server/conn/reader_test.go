@@ -1,0 +1,31 @@
+package conn
+
+import (
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/resp/request"
+	"github.com/raftkv/raftkv/server/settings"
+)
+
+// A session calls Pending after every slow pipeline, which is every write if the disk or the network is slow.
+func TestPendingSeesTheSocketWithoutAllocating(t *testing.T) {
+	local, remote := socketPair(t)
+	cfg := &ReaderConfig{Settings: new(settings.Settings), LargeCommands: request.NewLargeCommandMemory(1, time.Now)}
+	r := NewReader(t.Context(), local, cfg, ReaderHooks{})
+	if r.Pending() {
+		t.Error("input is pending before the client has sent any")
+	}
+	if _, err := remote.Write([]byte("PING\r\n")); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.socket.awaitReadable(); err != nil {
+		t.Fatal(err)
+	}
+	if !r.Pending() {
+		t.Error("no input is pending after the client has sent a command")
+	}
+	if n := testing.AllocsPerRun(100, func() { r.Pending() }); n != 0 {
+		t.Errorf("got %v allocations, want none", n)
+	}
+}
