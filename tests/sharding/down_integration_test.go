@@ -48,7 +48,7 @@ func TestRoutedWritesFromBeforeAnOutageAreRefused(t *testing.T) {
 	s.Home.Nodes[0].MustDo("RPUSH", "bar", "a") // bar belongs to home
 
 	old := map[string]plain{}
-	for _, write := range []string{"DEL bar", "BLPOP bar 0", "MULTI; DEL bar; EXEC", "FLUSHALL"} {
+	for _, write := range []string{"DEL bar", "BLPOP bar 0", "MULTI; DEL bar; EXEC", "FLUSHALL", "FUNCTION FLUSH"} {
 		old[write] = dialPlain(t, n)
 		old[write].do("PING", "PONG")
 	}

@@ -35,7 +35,7 @@ type outages struct {
 	counted bool      // the current period is included in begun
 }
 
-// outageCounts holds the counts of outages that cannot affect a connection. It is the zero value without a connection.
+// outageCounts holds the counts of outages at some point of a connection. It is the zero value without a connection.
 type outageCounts struct {
 	connected        bool
 	begun, failovers uint64
@@ -74,30 +74,31 @@ func (c *Config) ObserveLeader(self, known bool) {
 // WasCutOff reports whether this node would propose or forward a write, but has had an outage since the client connected.
 // If so, the caller must first wait for a leader and call ConfirmWrite.
 func (r *Route) WasCutOff() bool {
-	if !r.predatesOutage() {
+	if !r.outageBegunSince(r.outlived) {
 		return false
 	}
 	_, self, _ := r.cfg.Topology.Leader()
 	return self || r.Forwards()
 }
 
-// ConfirmRoutedWrite is like ConfirmWrite, for a write that the router sends. The caller does not wait for a leader,
-// because other groups must stay writable while this one is down. On a new connection, the write succeeds.
+// ConfirmRoutedWrite is like ConfirmWrite, for a write that may go to another group. It refuses the write even if this
+// node was elected again, because the client may have continued through a node of another group. The caller does not
+// wait for a leader, because other groups must stay writable while this one is down.
 func (r *Route) ConfirmRoutedWrite() error {
-	if !r.predatesOutage() {
-		return nil
-	}
-	if !r.cfg.outages.settled() { // the client could reach other groups even if this one had no other leader
+	if r.outageBegunSince(r.opened) && !r.cfg.outages.settled() {
 		r.misrouted = true
 		return errCutOff
+	}
+	if !r.outageBegunSince(r.outlived) {
+		return nil
 	}
 	return r.ConfirmWrite()
 }
 
-// predatesOutage reports whether an outage has begun since the client connected, or since its last confirmed write. It
-// returns false for a routed session, because the node that routes the command has already checked.
-func (r *Route) predatesOutage() bool {
-	return r.outlived.begun != r.cfg.outages.begun.Load() && r.outlived.connected && !r.port.Routed
+// outageBegunSince reports whether an outage has begun since the counts were taken. It returns false for a routed
+// session, because the node that routes the command has already checked.
+func (r *Route) outageBegunSince(then outageCounts) bool {
+	return then.begun != r.cfg.outages.begun.Load() && then.connected && !r.port.Routed
 }
 
 // ConfirmWrite returns an error if the client may have given up on its write, and written through another leader. The

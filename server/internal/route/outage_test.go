@@ -40,7 +40,7 @@ func TestWritesOfAConnectionFromBeforeAnOutage(t *testing.T) {
 					r.Connected()
 					return r
 				}
-				direct, routing := connect(), connect()
+				old := connect()
 				cfg.ObserveLeader(false, false)
 				time.Sleep(outage)
 				cfg.ObserveLeader(false, false)
@@ -48,11 +48,11 @@ func TestWritesOfAConnectionFromBeforeAnOutage(t *testing.T) {
 				cfg.ObserveLeader(tt.leadsAfter, true)
 				time.Sleep(tt.delay)
 
-				if err := direct.ConfirmWrite(); (err != nil) != tt.refused || direct.Misrouted() != tt.refused {
-					t.Errorf("a write to this group: got error %v and Misrouted %t, want a refusal: %t", err, direct.Misrouted(), tt.refused)
+				if err := old.ConfirmWrite(); (err != nil) != tt.refused || old.Misrouted() != tt.refused {
+					t.Errorf("a write to this group: got error %v and Misrouted %t, want a refusal: %t", err, old.Misrouted(), tt.refused)
 				}
-				if err := routing.ConfirmRoutedWrite(); (err != nil) != tt.refusedWhenRouted || routing.Misrouted() != tt.refusedWhenRouted {
-					t.Errorf("a routed write: got error %v and Misrouted %t, want a refusal: %t", err, routing.Misrouted(), tt.refusedWhenRouted)
+				if err := old.ConfirmRoutedWrite(); (err != nil) != tt.refusedWhenRouted || old.Misrouted() != tt.refusedWhenRouted {
+					t.Errorf("a routed write after that one: got error %v and Misrouted %t, want a refusal: %t", err, old.Misrouted(), tt.refusedWhenRouted)
 				}
 				if err := connect().ConfirmRoutedWrite(); err != nil {
 					t.Errorf("a routed write on a new connection: %v", err)

@@ -82,7 +82,8 @@ type Route struct {
 	redirects bool // the client has sent CLIENT CAPA redirect
 	trueRole  bool // see api.Ports.TrueRole
 	found     discovery
-	outlived  outageCounts
+	opened    outageCounts // when the client connected
+	outlived  outageCounts // then, or at its last write that ConfirmWrite has allowed
 	misrouted bool
 	keepLocal bool // see KeepLocal
 }

@@ -42,7 +42,8 @@ func (r *Route) Connected() {
 	own := r.cfg.Topology.Ports(r.cfg.NodeID)
 	r.trueRole = own.TrueRole
 	_, r.found.master, _ = r.cfg.Topology.Leader()
-	r.outlived = r.cfg.outages.counts()
+	r.opened = r.cfg.outages.counts()
+	r.outlived = r.opened
 	r.found.bySentinel = r.port.Mode == Cluster && own.Sentinel != "" && !r.port.ForwardsAt(own)
 }
 

@@ -46,6 +46,9 @@ func (r *Runner) Handler(p route.Placement, decl *spec.Command) session.Handler 
 }
 
 func (r *Runner) atHome(s *session.Session, decl *spec.Command, args [][]byte, w *resp.Writer) error {
+	if err := s.Batch().Route.ConfirmRoutedWrite(); err != nil {
+		return err
+	}
 	err := s.AuthorizeLatest(args)
 	if err != nil {
 		return err
