@@ -14,7 +14,7 @@ import (
 type socketReader struct {
 	raw     syscall.RawConn
 	try     func(fd uintptr) bool // tryRead, bound once to avoid an allocation per read
-	peek    func(fd uintptr)      // sets pending; bound for the same reason
+	peek    func(fd uintptr)      // sets pending; bound once to avoid an allocation per call
 	pending bool
 	checker firstBytesChecker // nil after the first read
 	buffers request.BufferSource

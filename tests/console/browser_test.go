@@ -26,8 +26,8 @@ const scriptTimeout = 15 * time.Minute
 
 // browse runs a script from testdata. It gets settings as JSON.
 //
-// The calling test must not be parallel. Playwright starts each browser in a session of its own, and Linux shares the
-// CPU equally among sessions. So four browsers would leave a fifth of it to all nodes, scripts and other tests together.
+// The calling test must not be parallel. Playwright starts a browser with setsid, so Linux's autogroup scheduling gives
+// each browser as much CPU as all nodes, scripts and other tests together. Several browsers would starve those.
 func browse(t *testing.T, script string, settings map[string]any) {
 	t.Helper()
 	chromium, err := exec.LookPath("chromium")

@@ -129,9 +129,10 @@ func (d *Disk) ClaimForDeletes(size, unused int64, flush bool) bool {
 	return d.claim(appendCost*size, 0, keep)
 }
 
-// ClaimForMetadata reports whether a full disk can take a change of size bytes to users, settings and the like, after
-// the bytes that the same entry has claimed. allowance is the DeleteAllowance of the followers that a quorum needs. Such
-// changes free nothing, so they leave space for deletes on all those nodes, and do not claim the ballast.
+// ClaimForMetadata reports whether a full disk can take a change of size bytes to users, settings and the like. claimed
+// is the size of the proposals already admitted to the same entry. allowance is the DeleteAllowance of the followers that
+// a quorum needs. Such changes free nothing, so they leave space for deletes on all those nodes, and do not claim the
+// ballast.
 func (d *Disk) ClaimForMetadata(size, claimed, allowance int64) bool {
 	total := claimed + size
 	if !d.hasSpace(int(total)) {
@@ -149,6 +150,7 @@ func (d *Disk) ClaimForMetadata(size, claimed, allowance int64) bool {
 	if keep = d.ballastSize(); d.hasBallast.Load() {
 		keep = maxSmallAppend
 	}
+	// A follower that has only its ballast left reports an allowance below maxSmallAppend.
 	if size > min(maxSmallMetadata, maxOverdraft-d.overdraft.Load()) || left < keep || allowance < maxSmallAppend {
 		return false
 	}

@@ -137,6 +137,19 @@ func TestMetadataOverdraft(t *testing.T) {
 	}
 }
 
+func TestMetadataSharesAnEntryWithOtherProposals(t *testing.T) {
+	const size, claimed = 100, 20 * mib
+	d := newTestDisk(t)
+	d.measureAt(40*mib, 1024*mib)
+	d.overdraft.Store(maxOverdraft)
+	if !d.ClaimForMetadata(size, 0, math.MaxInt64) {
+		t.Error("the change was refused in an entry of its own")
+	}
+	if d.ClaimForMetadata(size, claimed, math.MaxInt64) {
+		t.Error("the change was accepted after proposals that take the free space")
+	}
+}
+
 func TestDeleteAllowance(t *testing.T) {
 	for _, tt := range []struct {
 		free, unused, want int64
