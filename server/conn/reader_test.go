@@ -25,7 +25,9 @@ func TestPendingSeesTheSocketWithoutAllocating(t *testing.T) {
 	if !r.Pending() {
 		t.Error("no input is pending after the client has sent a command")
 	}
-	if n := testing.AllocsPerRun(100, func() { r.Pending() }); n != 0 {
-		t.Errorf("got %v allocations, want none", n)
+	// The system call itself allocates in rawconn's portable version, which macOS and the race detector use.
+	want := testing.AllocsPerRun(100, func() { _ = r.socket.awaitReadable() })
+	if got := testing.AllocsPerRun(100, func() { r.Pending() }); got > want {
+		t.Errorf("got %v allocations, want at most %v", got, want)
 	}
 }
