@@ -53,6 +53,8 @@ var changes = []struct {
 	{ScriptReceivers, "lets PUBLISH in a script count its receivers"},
 	{PacedExpiry, "removes many keys that expire together sooner"},
 	{Redis810, "enables the commands and corrections of Redis 8.10"},
+	{ClusterSecret, "closes the Raft port to peers that have neither the cluster's secret nor an administrator's password"},
+	{ConfigEdits, "makes an edit of a node's configuration override earlier CONFIG SET and ACL commands"},
 }
 
 // Changes lists what a cluster gains by rising from one version to another.

@@ -215,3 +215,10 @@ const (
 	Series810 = 15 // the new and corrected time series commands, and distinct timestamps for samples added with *
 	Search810 = 15 // the new languages and checks in the definition of an index
 )
+
+// Access and configuration in version 16.
+const (
+	ClusterSecret = 16 // the nodes of a cluster prove a shared secret to each other
+	ConfigEdits   = 16 // an edit of a node's configuration changes the cluster's settings and users
+	RuleNames812  = 16 // ACL rules may name every command and category of Redis 8.12 and Valkey 9.2
+)

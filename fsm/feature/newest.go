@@ -3,4 +3,4 @@
 package feature
 
 // Newest is the highest cluster version that this binary supports.
-const Newest = 15
+const Newest = 16

@@ -4,4 +4,4 @@ package feature
 
 // Newest is one higher under the nextversion build tag, which upgrade tests use to build a
 // future release.
-const Newest = 16
+const Newest = 17

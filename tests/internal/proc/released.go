@@ -21,9 +21,9 @@ const (
 )
 
 // PreviousVersion is the newest cluster version that the result of BuildPrevious supports.
-const PreviousVersion = 14
+const PreviousVersion = 15
 
-const previousRelease = "a2d0ee5c"
+const previousRelease = "168635d2"
 
 var (
 	released  = lazy(ReleasedEnv, func() (string, error) { return buildRelease(ReleasedEnv, "3b36c6f") })
