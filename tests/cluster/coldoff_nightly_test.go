@@ -35,3 +35,17 @@ func TestTieringWaitsForTheUpgrade(t *testing.T) {
 	retry(t, n, "RAFT.UPGRADE")
 	(keys + 1).snapshot(t, n)
 }
+
+func TestUpgradeDropsTheColdChargesOfVersion14(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t, "node1")
+	n.Binary = proc.BuildVersion14(t)
+	n.Start(everythingCold...).WaitReady(proc.Timeout)
+	awaitColdCharges(t, n, "k", true)
+	n.Term()
+	n.Binary = ""
+	n.Start(withoutTiering...).WaitReady(proc.Timeout)
+	awaitColdCharges(t, n, "k", true) // after a rollback, nothing would turn them on again
+	retry(t, n, "RAFT.UPGRADE")
+	awaitColdCharges(t, n, "k", false)
+}

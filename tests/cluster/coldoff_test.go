@@ -77,20 +77,6 @@ func keyOf(t *testing.T, n *proc.Node) string {
 	return n.MustDo("RANDOMKEY").(string)
 }
 
-func TestUpgradeDropsTheColdChargesOfThePreviousRelease(t *testing.T) {
-	t.Parallel()
-	n := proc.NewNode(t, "node1")
-	n.Binary = proc.BuildPrevious(t)
-	n.Start(everythingCold...).WaitReady(proc.Timeout)
-	awaitColdCharges(t, n, "k", true)
-	n.Term()
-	n.Binary = ""
-	n.Start(withoutTiering...).WaitReady(proc.Timeout)
-	awaitColdCharges(t, n, "k", true) // after a rollback, nothing would turn them on again
-	retry(t, n, "RAFT.UPGRADE")
-	awaitColdCharges(t, n, "k", false)
-}
-
 func TestOneFieldOfMoreDocumentsThanFitInMemory(t *testing.T) {
 	t.Parallel()
 	const documents, batch = 1200, 20

@@ -195,7 +195,7 @@ func TestStoredData(t *testing.T) {
 	}
 	// The short tier has the versions of the releases, and the newest.
 	var answers []string
-	for _, version := range tier.Size([]any{3, 7, 12, 13, proc.PreviousVersion, feature.Newest}, []any{"*"}) {
+	for _, version := range tier.Size([]any{3, 7, 12, 13, 14, proc.PreviousVersion, feature.Newest}, []any{"*"}) {
 		files, err := filepath.Glob(fmt.Sprintf("testdata/stored/%v-*.txt", version))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("no data directories of version %v: %v", version, err)

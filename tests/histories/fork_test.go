@@ -122,15 +122,6 @@ func TestForkIsFound(t *testing.T) {
 	}
 }
 
-// A leader of the previous release sends no summary of its log, but its requests name the terms of its entries.
-func TestForkFromPreviousRelease(t *testing.T) {
-	t.Parallel()
-	f := newFork(t, forkOptions{terms: 2, snapshot: true, binary: proc.BuildPrevious(t)})
-	f.third.Start()
-	awaitFork(t, f.third, f.kept, f.lost)
-	checkServesNothing(t, f.third, "balance")
-}
-
 // check starts the third voter, and checks that it stays out of the cluster, also after a restart.
 func (f *fork) check() {
 	t := f.t

@@ -110,11 +110,15 @@ func TestRoutedUnknownIsNotForwardedAgain(t *testing.T) {
 	}
 }
 
-// Each hop works without a lease if either end runs the previous release.
 func TestWritesPassBetweenReleases(t *testing.T) {
 	t.Parallel()
+	checkWritesPassBetween(t, proc.BuildPrevious(t))
+}
+
+// checkWritesPassBetween checks that each hop works if either end runs an older binary.
+func checkWritesPassBetween(t *testing.T, older string) {
 	startMixed := func(flags ...string) *proc.Cluster {
-		c := startWith(t, proc.BuildPrevious(t), 2, append(flags, "--follower-mode", "forward", "--leader-wait", "30s")...)
+		c := startWith(t, older, 2, append(flags, "--follower-mode", "forward", "--leader-wait", "30s")...)
 		restartWith(c.Nodes[1], proc.Build(t))
 		return c
 	}

@@ -181,3 +181,9 @@ func TestForwardingGroupWaitsForFinalizing(t *testing.T) {
 	c.do("MGET a b k", "[1 2 v]")
 	g2.run("upgrade", 0, "already at version")
 }
+
+// The release with cluster version 14 has no leases.
+func TestWritesPassWithoutALease(t *testing.T) {
+	t.Parallel()
+	checkWritesPassBetween(t, proc.BuildVersion14(t))
+}

@@ -17,18 +17,23 @@ const (
 	ReleasedEnv  = "RAFTKV_TEST_RELEASED_BINARY"
 	Version12Env = "RAFTKV_TEST_VERSION12_BINARY"
 	Version13Env = "RAFTKV_TEST_VERSION13_BINARY"
+	Version14Env = "RAFTKV_TEST_VERSION14_BINARY"
 	PreviousEnv  = "RAFTKV_TEST_PREVIOUS_BINARY"
 )
 
 // PreviousVersion is the newest cluster version that the result of BuildPrevious supports.
 const PreviousVersion = 15
 
-const previousRelease = "168635d2"
+const (
+	version14Release = "a2d0ee5c"
+	previousRelease  = "168635d2"
+)
 
 var (
 	released  = lazy(ReleasedEnv, func() (string, error) { return buildRelease(ReleasedEnv, "3b36c6f") })
 	version12 = lazy(Version12Env, func() (string, error) { return buildRelease(Version12Env, "e7173e3") })
 	version13 = lazy(Version13Env, func() (string, error) { return buildRelease(Version13Env, "8754700") })
+	version14 = lazy(Version14Env, func() (string, error) { return buildRelease(Version14Env, version14Release) })
 	previous  = lazy(PreviousEnv, PreviousBinary)
 )
 
@@ -49,6 +54,12 @@ func BuildVersion12(tb testing.TB) string {
 func BuildVersion13(tb testing.TB) string {
 	tb.Helper()
 	return version13(tb)
+}
+
+// BuildVersion14 is like BuildReleased for the release that has cluster version 14.
+func BuildVersion14(tb testing.TB) string {
+	tb.Helper()
+	return version14(tb)
 }
 
 // BuildPrevious is like BuildReleased for the latest release, to which this build can roll back.
@@ -72,10 +83,11 @@ func BuildCommit(commit, dir string) (string, error) {
 // releasedName is the file name of the binaries that buildRelease builds.
 const releasedName = "released"
 
-// storeFlagsFor is StoreFlags for a binary. The releases before the latest have no data tiering.
+// storeFlagsFor is StoreFlags for a binary. The releases below cluster version 14 have no data tiering.
 func storeFlagsFor(binary string) []string {
 	flags := StoreFlags()
-	old := filepath.Base(binary) == releasedName && filepath.Base(filepath.Dir(binary)) != previousRelease
+	release := filepath.Base(filepath.Dir(binary))
+	old := filepath.Base(binary) == releasedName && release != version14Release && release != previousRelease
 	if at := slices.Index(flags, "--data-tiering"); at >= 0 && old {
 		return flags[:at] // StoreFlags puts them last
 	}
