@@ -138,5 +138,5 @@ func successorOf(old *system.State, uuid string, members []system.Member) (*syst
 	if err != nil {
 		return nil, err
 	}
-	return state.WithShards(old.Shards().AfterRecovery()), nil
+	return state.WithShards(old.Shards().AfterRecovery()).WithConfigs(old.Configs().WithoutNodes()), nil
 }

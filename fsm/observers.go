@@ -75,7 +75,7 @@ func (m *Machine) OnUsers(fn func(*system.Users)) {
 	fn(m.status.load().system.Users())
 }
 
-// OnSettings is like OnUsers for the cluster's settings, version and import mode.
+// OnSettings is like OnUsers for the cluster's settings, version, import mode and recorded configurations.
 func (m *Machine) OnSettings(fn func(*system.State)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

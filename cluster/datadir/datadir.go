@@ -30,12 +30,13 @@ const (
 	HistoryFileName   = "history"
 	CrashFile         = "crashes"
 	RecoveryPointFile = "recovery-point.json"
-	UsersFile         = "users.json"   // written by server/users
-	SearchDir         = "search"       // written by server/search
-	ColdDir           = "cold"         // written by cluster/coldstore
-	TieredSizeFile    = "tiered-size"  // written by server/tiering
-	ColdSuspectFile   = "cold-suspect" // exists after a cold value could not be read
-	DumpFile          = "dump.rdb"     // written by SAVE
+	UsersFile         = "users.json"      // written by server/users
+	ConfigFile        = "configured.json" // written by server/internal/configedit
+	SearchDir         = "search"          // written by server/search
+	ColdDir           = "cold"            // written by cluster/coldstore
+	TieredSizeFile    = "tiered-size"     // written by server/tiering
+	ColdSuspectFile   = "cold-suspect"    // exists after a cold value could not be read
+	DumpFile          = "dump.rdb"        // written by SAVE
 	VoteFile          = "vote.db"
 	SnapshotDir       = "snapshots"
 )

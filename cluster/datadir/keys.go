@@ -155,7 +155,7 @@ func keyOfFile(path string) (keyring.ID, error) {
 
 // holdsData reports whether a file with this name can hold keys, values or password hashes.
 func holdsData(name string) bool {
-	return logstore.HoldsEntries(name) || strings.HasPrefix(name, UsersFile) || strings.Contains(name, ".rdb") || strings.Contains(name, ".graph")
+	return logstore.HoldsEntries(name) || strings.HasPrefix(name, UsersFile) || strings.HasPrefix(name, ConfigFile) || strings.Contains(name, ".rdb") || strings.Contains(name, ".graph")
 }
 
 func isTemporary(name string) bool { return strings.HasSuffix(name, atomicfile.TempSuffix) }
@@ -176,5 +176,5 @@ func (id Identity) isLive(name string) bool {
 	if id.isLiveStore(filepath.Dir(name)) {
 		return logstore.HoldsEntries(filepath.Base(name))
 	}
-	return filepath.Dir(name) == SearchDir || name == UsersFile || name == UsersFile+".changes" || id.LogKind() == logstore.Bolt && name == logstore.Bolt.Path(id.StoresIn)
+	return filepath.Dir(name) == SearchDir || name == ConfigFile || name == UsersFile || name == UsersFile+".changes" || id.LogKind() == logstore.Bolt && name == logstore.Bolt.Path(id.StoresIn)
 }

@@ -94,7 +94,7 @@ type loader struct {
 	jobs parallel.Queue
 	idle []*blockJob
 
-	sections      [secColdFiles + 1]bool // tags already read
+	sections      [secConfigs + 1]bool // tags already read
 	clusterID     string
 	version       uint64
 	counter       uint64
@@ -103,6 +103,7 @@ type loader struct {
 	shards        *shard.State
 	promotion     *system.Promotion
 	timeline      system.Timeline
+	configs       *system.Configs
 	users         *system.Users
 	settings      []system.Value
 	tokens        []system.Token  // nil before its section
@@ -130,6 +131,8 @@ func (l *loader) section(tag byte) bool {
 		l.readMembers()
 	case tag == secTimeline:
 		l.readTimeline()
+	case tag == secConfigs:
+		l.readConfigs()
 	case tag == secDeparted:
 		l.readDeparted()
 	case tag == secUsers:
@@ -312,5 +315,5 @@ func (l *loader) finish() {
 		l.corrupt(err.Error())
 		return
 	}
-	l.System = state.WithPromotion(l.promotion).WithShards(l.shards).WithTimeline(l.timeline)
+	l.System = state.WithPromotion(l.promotion).WithShards(l.shards).WithTimeline(l.timeline).WithConfigs(l.configs)
 }

@@ -271,6 +271,22 @@ func (l *loader) readTimeline() {
 	}
 }
 
+// configs writes the members' recorded configurations, if any.
+func (c *chunkWriter) configs(s *Frozen) {
+	if configs := s.System.Configs(); configs != nil {
+		c.begin(secConfigs)
+		put(c, configs.Encode())
+		c.end()
+	}
+}
+
+func (l *loader) readConfigs() {
+	var err error
+	if l.configs, err = system.DecodeConfigs(l.bytes(&l.text)); err != nil {
+		l.corrupt(err.Error())
+	}
+}
+
 // shards writes the sharding state, if any.
 func (c *chunkWriter) shards(s *Frozen) {
 	if state := s.System.Shards(); state != nil {

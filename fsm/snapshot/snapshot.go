@@ -56,6 +56,7 @@ const (
 	secIndexes   = 19 // the definitions of search indexes (see sections.go)
 	secTimeline  = 20 // the branch points of the history, as JSON
 	secColdFiles = 21 // the manifest of the cold files; only in a thin snapshot, before the end marker
+	secConfigs   = 22 // the members' recorded configurations, as JSON
 )
 
 // Chunk flags.

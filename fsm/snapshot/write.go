@@ -33,6 +33,7 @@ func Write(w io.Writer, s *Frozen) (int64, error) {
 	c.tokens(s)
 	c.users(s)
 	c.settings(s)
+	c.configs(s)
 	c.pending(s)
 	c.scripts(s)
 	c.libraries(s)

@@ -310,9 +310,11 @@ func IsSettingsSet(args [][]byte) bool {
 	return len(args) >= 3 && len(args)%2 == 1 && string(args[0]) == cmdSettingsSet
 }
 
-// ForClients reports whether args is a system command that a node may forward to the leader on
-// behalf of a client.
-func ForClients(args [][]byte) bool { return IsUsersSet(args) || IsSettingsSet(args) }
+// ForClients reports whether args is a system command that a node may forward to the leader, on
+// behalf of a client or of its own configuration.
+func ForClients(args [][]byte) bool {
+	return IsUsersSet(args) || IsSettingsSet(args) || isConfigRecord(args)
+}
 
 // setSettings applies a SettingsSet. words are its arguments after the name.
 func (s *State) setSettings(words []string) (*State, error) {

@@ -30,6 +30,7 @@ type State struct {
 	shards     *shard.State // nil if the cluster was never sharded
 	promotion  *Promotion   // nil unless the cluster has replaced another
 	timeline   Timeline     // zero below feature.Timelines
+	configs    *Configs     // nil until a member records its configuration
 }
 
 // maxIDs caps the node IDs that a cluster can ever use. Each costs about 100 bytes in memory and in
@@ -206,6 +207,8 @@ func (s *State) Apply(args [][]byte) (*State, error) {
 		return s.setUsers(words)
 	case IsSettingsSet(args):
 		return s.setSettings(words)
+	case isConfigRecord(args) && s.hasConfigs():
+		return s.recordConfig(words[0], words[1:])
 	}
 	if next, known, err := s.applyToken(name, words); known {
 		return next, err
@@ -291,7 +294,7 @@ func (s *State) dropMember(id string) *State {
 	if !ok {
 		return s
 	}
-	return s.with(slices.Delete(slices.Clone(s.members), i, i+1), s.departed)
+	return s.with(slices.Delete(slices.Clone(s.members), i, i+1), s.departed).dropConfig(id)
 }
 
 // clone returns a shallow copy of s, which may be nil.

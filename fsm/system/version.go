@@ -29,6 +29,8 @@ func minVersion(name string) uint64 {
 		return feature.Promotion
 	case cmdFormerDel:
 		return feature.Timelines
+	case cmdConfigRecord:
+		return feature.ConfigEdits
 	}
 	return feature.First
 }

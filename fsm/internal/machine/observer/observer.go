@@ -72,7 +72,7 @@ func (o *Set) SystemChanged(old, next *system.State, settings bool) {
 			fn(old.Shards(), next.Shards())
 		}
 	}
-	if settings || next.Version() != old.Version() || next.Importing() != old.Importing() {
+	if settings || next.Version() != old.Version() || next.Importing() != old.Importing() || next.Configs() != old.Configs() {
 		for _, fn := range o.OnSettings {
 			fn(next)
 		}
