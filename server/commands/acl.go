@@ -308,8 +308,8 @@ func putUser(t *users.Table, name string, stored []string) (changes []system.Use
 // applyRules applies ACL SETUSER rules to user. It returns the resulting user and the rules to
 // store in the log.
 func applyRules(s caller, user *acl.User, rules []string) (next *acl.User, stored []string, err error) {
-	version := cmp.Or(s.shared.Machine.Version(), feature.Newest) // an uninitialized node will bootstrap at the newest version
-	options := s.shared.RuleOptions()
+	version, options := s.ruleVersion(), s.shared.RuleOptions()
+	user = user.At(version) // a configured user may have newer rules, which must not prevent a change
 	if next, err = user.ModifyWith(rules, options); err == nil {
 		err = next.CheckFor(version)
 	}
@@ -325,6 +325,10 @@ func applyRules(s caller, user *acl.User, rules []string) (next *acl.User, store
 	}
 	return next, next.Stored(), nil
 }
+
+// ruleVersion returns the cluster version for which rules are stored. An uninitialized node will bootstrap at the
+// newest version.
+func (s caller) ruleVersion() uint64 { return cmp.Or(s.shared.Machine.Version(), feature.Newest) }
 
 // predictSetuser returns the effect that a queued ACL SETUSER will have on the calling user's own
 // account.

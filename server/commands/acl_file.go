@@ -95,7 +95,7 @@ func (s caller) replaceUsers(t *users.Table, loaded map[string][]string, elsewhe
 		case name != users.Default && source != users.Directive:
 			changes = append(changes, system.UserChange{Name: name, Rules: users.Tombstone})
 		case source == users.ACLFile && !t.Logged(name) && !t.IsCopy(): // otherwise a restart would drop the password
-			changes = append(changes, putUser(t, name, t.Default().Stored())...)
+			changes = append(changes, putUser(t, name, t.Default().At(s.ruleVersion()).Stored())...)
 		}
 	}
 	return changes

@@ -49,7 +49,7 @@ func (u *Users) SetMarking(version uint64) {
 
 // adoption returns the record that the home group logs for a configured user.
 func (u *Users) adoption(record system.User) system.User {
-	if !u.unmarked.Load() {
+	if record.Rules = u.loggable(record.Rules); !u.unmarked.Load() {
 		record.Rules = mark(record.Rules)
 	}
 	return record
@@ -78,15 +78,15 @@ func (t *Table) Edits() []system.UserChange {
 			case !t.follows(record, own):
 			case own == nil:
 				t.edits = append(t.edits, system.UserChange{Name: record.Name})
-			case own.record.Rules != Unmarked(record.Rules):
-				t.edits = append(t.edits, system.UserChange{Name: record.Name, Rules: mark(own.record.Rules)})
+			case t.owner.loggable(own.record.Rules) != Unmarked(record.Rules):
+				t.edits = append(t.edits, system.UserChange{Name: record.Name, Rules: mark(t.owner.loggable(own.record.Rules))})
 			}
 		}
 	})
 	edits := slices.Clone(t.edits)
 	if at := t.owner.upgraded.Load(); at != nil && time.Since(*at) > markDelay && time.Since(*at) < markPeriod {
 		for record, own := range t.adopted {
-			if own != nil && own.record.Rules == record.Rules {
+			if own != nil && t.owner.loggable(own.record.Rules) == record.Rules {
 				edits = append(edits, system.UserChange{Name: record.Name, Rules: mark(record.Rules)})
 			}
 		}

@@ -55,7 +55,7 @@ func (c *Commands) canonical(op string) (string, error) {
 	rule := lower(op)
 	name := rule[1:]
 	if category, ok := strings.CutPrefix(name, "@"); ok {
-		if _, ok := spec.CategoryByName(category); !ok {
+		if _, ok := spec.CategoryByName(category); !ok && !isName812(name) {
 			return "", errUnknown
 		}
 		return rule, nil

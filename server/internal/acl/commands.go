@@ -57,9 +57,9 @@ func NewCommands(list []spec.Command) *Commands {
 	}
 	slices.SortFunc(c.ordered, func(a, b int) int { return cmp.Compare(c.list[a].id, c.list[b].id) })
 	c.unimplemented = make(map[string]bool)
-	for _, name := range spec.Redis72() {
+	for _, name := range slices.Concat(spec.Redis72(), names812) {
 		container, _, isSub := strings.Cut(name, "|")
-		if _, implemented := c.byName[name]; implemented {
+		if _, implemented := c.byName[name]; implemented || name[0] == '@' {
 			continue
 		}
 		c.unimplemented[name] = false
@@ -70,7 +70,7 @@ func NewCommands(list []spec.Command) *Commands {
 	return c
 }
 
-// exists reports whether name is a command in RaftKV or Redis 7.2.
+// exists reports whether name is a command in RaftKV, Redis or Valkey.
 func (c *Commands) exists(name string) bool {
 	_, implemented := c.byName[name]
 	_, unimplemented := c.unimplemented[name]

@@ -66,7 +66,7 @@ func (c *Commands) applyAt(version uint64, g *granted, rule string) (changed boo
 		c.eachIn(cat, version, rule[0] == '-', put)
 	} else if i, ok := c.byName[rule[1:]]; ok {
 		c.each(i, put)
-	} else if name, arg, _ := strings.Cut(rule[1:], "|"); !c.isUnimplemented(rule) {
+	} else if name, arg, _ := strings.Cut(rule[1:], "|"); rule[0] == '+' && !c.isUnimplemented(rule) {
 		changed = g.allowFirstArg(c.byName[name], arg)
 	}
 	return changed

@@ -61,6 +61,7 @@ func (s *selector) set(c *Commands, op string, legacy bool) error {
 		s.allChannels, s.channels = true, nil
 	case lower == "resetchannels":
 		s.allChannels, s.channels = false, nil
+	case lower == "alldbs": // Valkey's rule for what every selector allows here
 	case lower == "allcommands" || lower == "+@all":
 		s.setAll(c, true)
 	case lower == "nocommands" || lower == "-@all":

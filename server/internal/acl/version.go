@@ -37,7 +37,11 @@ func (u *User) CheckFor(version uint64) error {
 	for _, s := range u.selectors {
 		for _, rule := range s.rules {
 			command, _, _ := strings.Cut(rule[1:], "|")
-			switch needed := max(minVersions[command], minVersions[rule[1:]], minVersions[rule], u.commands.moduleVersion(command)); {
+			needed := max(minVersions[command], minVersions[rule[1:]], minVersions[rule], u.commands.moduleVersion(command))
+			if needsNames812(rule) {
+				needed = max(needed, feature.RuleNames812)
+			}
+			switch {
 			case needed <= version:
 			case needed > feature.LastAutomatic:
 				return &RuleError{rule, redisError(feature.Unavailable(needed, version))}

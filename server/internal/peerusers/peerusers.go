@@ -184,7 +184,7 @@ func (p *Peers) describe() report {
 		r.Users[system.Tag(u.Name)] = system.Tag(u.Rules)
 	}
 	own := p.cfg.Users.OwnDefault()
-	rules := strings.Join(own.Stored(), "\n")
+	rules := strings.Join(own.At(0).Stored(), "\n") // the peer may run an older binary
 	if !own.Open() {
 		r.Own[login] = rules
 	}
