@@ -30,11 +30,11 @@ func declACL() command {
 			Command: spec.Command{
 				Name: name, Syntax: syntax, Group: spec.Server, Flags: adminClientFlags, Since: "6.0.0", Cost: "O(1)", Summary: summary,
 			},
-			run: run, Ordering: early,
+			run: run, Ordering: session.Ordering{Early: true, ReadsUsers: true},
 		}
 	}
 	nonAdmin := func(c command) command {
-		c.Flags = clientFlags
+		c.Flags, c.ReadsUsers = clientFlags, false
 		return c
 	}
 	logged := func(c command) command { // needs the latest users from the Raft log
@@ -43,6 +43,11 @@ func declACL() command {
 	}
 	setuser := logged(sub("SETUSER", "username [rule [rule ...]]", "Creates or changes a user on all nodes.", cmdACLSetuser))
 	setuser.predict = predictSetuser
+	setuser.revokes = func(args [][]byte, user string) bool { return string(args[2]) == user }
+	deluser := logged(sub("DELUSER", "username [username ...]", "Deletes users on all nodes and closes their connections.", cmdACLDeluser))
+	deluser.revokes = func(args [][]byte, user string) bool { return slices.Contains(toStrings(args[2:]), user) }
+	load := logged(sub("LOAD", "", "Replaces the users on all nodes with those in this node's ACL file.", cmdACLLoad))
+	load.revokes = func([][]byte, string) bool { return true }
 	dryrun := sub("DRYRUN", "username command [arg [arg ...]]", "Checks whether a user may run a command, without running it.", cmdACLDryrun)
 	dryrun.Since = "7.0.0"
 	return command{
@@ -52,13 +57,13 @@ func declACL() command {
 		},
 		sub: []command{
 			nonAdmin(sub("CAT", "[categoryname]", "Lists the ACL categories, or the commands in a category.", cmdACLCat)),
-			logged(sub("DELUSER", "username [username ...]", "Deletes users on all nodes and closes their connections.", cmdACLDeluser)),
+			deluser,
 			dryrun,
 			nonAdmin(sub("GENPASS", "[bits]", "Returns a random password of 256 bits, or of the given number of bits.", cmdACLGenpass)),
 			sub("GETUSER", "username", "Returns the rules of a user.", cmdACLGetuser),
 			helpCommand("ACL", spec.Server, spec.Loading|spec.Stale, "6.0.0"),
 			sub("LIST", "", "Lists the users and their rules in ACL SETUSER syntax.", cmdACLList),
-			logged(sub("LOAD", "", "Replaces the users on all nodes with those in this node's ACL file.", cmdACLLoad)),
+			load,
 			scoped(sub("LOG", "[count | RESET]", "Lists or clears the recent ACL denials; in cluster mode, this node's.", cmdACLLog)),
 			logged(sub("SAVE", "", "Writes the users to this node's ACL file.", cmdACLSave)),
 			setuser,
@@ -363,8 +368,8 @@ func (s caller) changeUsers(edit func(t *users.Table) ([]system.UserChange, erro
 	}
 	err := s.Spare(func() error { return s.retryConflicts(func() error { return s.commitUserChanges(edit) }) })
 	if err == nil {
-		s.shared.EnforceUsers()
-		s.view().SyncUsers()
+		s.EnforceOwnChange()
+		s.srv.Nodes.View(s.Context(), true).SyncUsers() // the users are shared, whichever port the client uses
 	}
 	return err
 }

@@ -44,6 +44,7 @@ func declClient() command {
 	kill := wide(sub("KILL", "<ip:port | "+filterSyntax+">", "2.4.0",
 		"Closes the connections that match all filters.", cmdClientKill))
 	kill.Arity = -3
+	kill.revokes = func([][]byte, string) bool { return false } // it changes no user
 	kill.Cost = "O(N), where N is the number of connections"
 	list := wide(sub("LIST", filterSyntax, "2.4.0",
 		"Describes the connections that match all filters, one per line.", cmdClientList))

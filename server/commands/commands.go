@@ -24,10 +24,11 @@ type command struct {
 	spec.Command
 	session.Ordering
 	run handler
-	// message, inline, predict and fieldsets are optional. See session.Command.
+	// message, inline, predict, revokes and fieldsets are optional. See session.Command.
 	message   func(s *session.Session, args [][]byte) api.Message
 	inline    func(s caller, args [][]byte) (reply func(w *resp.Writer))
 	predict   func(s caller, account *users.Account, args [][]byte) session.Effects
+	revokes   func(args [][]byte, user string) bool
 	fieldsets fieldset.Handler
 	// sub lists the subcommands of a container command, such as CLIENT. A container has a handler
 	// only if it can be called without a subcommand.
@@ -53,7 +54,7 @@ func (srv *Server) Commands(sh *session.Shared) []session.Command { return srv.b
 func (srv *Server) bind(sh *session.Shared, list []command) []session.Command {
 	bound := make([]session.Command, len(list))
 	for i, c := range list {
-		bound[i] = session.Command{Command: c.Command, Ordering: c.Ordering, Message: c.message, Fieldsets: c.fieldsets, Sub: srv.bind(sh, c.sub)}
+		bound[i] = session.Command{Command: c.Command, Ordering: c.Ordering, Message: c.message, Revokes: c.revokes, Fieldsets: c.fieldsets, Sub: srv.bind(sh, c.sub)}
 		if c.Group == spec.Cluster && c.run != nil && c.Name != "READONLY" && c.Name != "READWRITE" { // Valkey allows both outside cluster mode
 			c.run = inCluster(c.run)
 		}

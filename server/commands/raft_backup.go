@@ -35,8 +35,8 @@ func cmdRaftBackup(s caller, args [][]byte, _ *resp.Writer) error {
 	if s.ID() == 0 {
 		return errBackupConnection
 	}
-	user := s.Account().Name
-	if err := s.shared.Auth.Check(user, [][]byte{[]byte("SYNC")}); err != nil {
+	user, sync := s.Account().Name, [][]byte{[]byte("SYNC")}
+	if err := s.shared.Auth.Check(user, sync); err != nil {
 		s.shared.Auth.AuditDenial(err, auditlog.Denial{User: user, Address: s.ClientAddress(), Reason: "command", Object: "sync", Context: "toplevel"})
 		return err
 	}
@@ -64,7 +64,7 @@ func cmdRaftBackup(s caller, args [][]byte, _ *resp.Writer) error {
 			return err
 		}
 		return b.Write(ctx, w, s.shared.Log.With("client", s.Addr(), "user", user))
-	})
+	}, sync)
 }
 
 func backupOptions(args [][]byte) (o backup.Options, err error) {

@@ -27,6 +27,9 @@ type Command struct {
 	// account. They are needed in advance because a transaction's data commands run before its
 	// session commands.
 	Predict func(s *Session, account *users.Account, args [][]byte) Effects
+	// Revokes is set for a command that can take access away from other connections. It reports whether the call may
+	// change the named user. In a transaction, such a command runs before the data commands; see revoke.go.
+	Revokes func(args [][]byte, user string) bool
 	// Fieldsets, if set, makes the same change to a table of fieldsets as Run does to the client's. As with Predict, a
 	// transaction's data commands need that change before Run is called.
 	Fieldsets fieldset.Handler
@@ -60,6 +63,8 @@ type Ordering struct {
 	// Deferred marks a command, such as EXEC, whose reply the batch writes later. Run receives a
 	// nil Writer. If Run returns an error, that error is the reply.
 	Deferred bool
+	// ReadsUsers marks a command that keeps its order with the commands of a transaction that have Revokes.
+	ReadsUsers bool
 }
 
 // Effects describes how a queued session command affects the data commands after it.

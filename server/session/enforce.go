@@ -1,65 +1,137 @@
 package session
 
 import (
-	"bytes"
+	"sync/atomic"
 
 	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/server/internal/acl"
+	"github.com/raftkv/raftkv/server/internal/auth"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
 	"github.com/raftkv/raftkv/server/users"
 )
 
-// EnforceUsers applies the changes to the users so far to the connections of those users. It cancels the blocked
-// commands that are no longer allowed, so none of them can consume an element after it returns, and disconnects the
-// clients that may not stay.
+// A feed is output that a command starts, and that the client then receives without asking. Subscriptions are
+// like feeds, but pubsub.Table stores them.
+type feed struct {
+	grant *auth.Grant
+	needs [][][]byte // the command lines that the grant's user must remain allowed to run
+}
+
+// feeds holds a session's feeds, each of which is nil while it is off.
+type feeds [numFeeds]atomic.Pointer[feed]
+
+// The indexes of feeds.
+const (
+	monitorFeed = iota
+	trackingFeed
+	downloadFeed // a file or a replication stream
+	numFeeds
+)
+
+// beginFeed ties a feed to the current login and command, and to any further command lines, unless the feed is already
+// on. The caller must then check the users again, as recheckMessages does.
+func (s *Session) beginFeed(kind int, alsoNeeds ...[][]byte) {
+	s.feeds[kind].CompareAndSwap(nil, &feed{s.Grant(), append([][][]byte{CloneArgs(s.args)}, alsoNeeds...)})
+}
+
+func (s *Session) endFeed(kind int) { s.feeds[kind].Store(nil) }
+
+// EachGrant implements auth.Session.
+func (s *Session) EachGrant(visit func(*auth.Grant)) {
+	for i := range s.feeds {
+		if f := s.feeds[i].Load(); f != nil {
+			visit(f.grant)
+		}
+	}
+	s.shared.PubSub.EachSubscription(&s.subscriber, func(_ pubsub.Kind, _ string, owner pubsub.Owner) { visit(owner.(*auth.Grant)) })
+}
+
+// EnforceUsers applies the changes to the users so far to the connections that depend on those users. It cancels the
+// blocked commands that are no longer allowed, so none of them can consume an element after it returns, and disconnects
+// the clients that may not stay.
 func (sh *Shared) EnforceUsers() {
 	sh.enforceMu.Lock()
 	defer sh.enforceMu.Unlock()
+	t := sh.Users.Table()
 	for _, affected := range sh.Auth.Affected() {
 		s := affected.(*Session)
 		if w := s.waiter.Current(); w != nil {
 			w.Recheck()
 		}
 		if !s.mayStay() && (!s.Spared() || s.awaitsMessages()) {
+			s.MarkRevoked()
 			s.Kill()
 		}
 	}
+	sh.enforced.Store(t)
 }
 
-// mayStay reports whether the current users allow the connection, and all that it receives without asking. It is
-// safe for concurrent use.
+// EnforceOwnChange is EnforceUsers after a change that the session has made inside Spare, where it is not killed.
+func (s *Session) EnforceOwnChange() {
+	if s.shared.EnforceUsers(); s.nc != nil && !s.Trusted() && !s.mayStay() {
+		s.MarkRevoked()
+		s.Quit()
+	}
+}
+
+// unenforced reports whether the users have changed since EnforceUsers last ran.
+func (sh *Shared) unenforced() bool { return !sh.Users.IsCurrent(sh.enforced.Load()) }
+
+// mayStay reports whether the current users allow the connection, and all that it receives without asking. Each feed
+// and subscription is checked against the user who began it. It is safe for concurrent use.
 func (s *Session) mayStay() bool {
 	if s.Subscribed() && s.subscriptionError() != nil {
 		return false
 	}
-	if s.IsGuest() {
-		return true
+	if a, _ := s.Latest(); a == nil && !s.IsGuest() {
+		return false
 	}
-	a, loggedIn := s.Latest()
+	serving := s.shared.Users.Table().Standing() == users.Serving || s.Port().Mode == Sentinel
+	for kind := range s.feeds {
+		f := s.feeds[kind].Load()
+		if f == nil || f.grant.IsGuest() {
+			continue
+		}
+		isFile := kind == downloadFeed && !s.IsReplica() // the node knew its users when the file began
+		if !serving && !isFile || !s.allowsFeed(f) {
+			return false
+		}
+	}
+	return s.allowsSubscriptions(serving)
+}
+
+func (s *Session) allowsFeed(f *feed) bool {
+	a := f.grant.Account()
 	if a == nil {
 		return false
 	}
-	serving := s.shared.Users.Table().Standing() == users.Serving
-	if loggedIn && serving && a.All() {
-		return true
+	for _, args := range f.needs {
+		if a.Check(s.shared.Catalog.Find(args), args).Reason != acl.Allowed {
+			return false
+		}
 	}
-	_, tracks := s.shared.Tracking.Info(s.ID())
-	if !tracks && !s.awaitsMessages() && !s.Replicating.Load() {
-		return true
+	return true
+}
+
+// allowsSubscriptions checks the permissions after it has unlocked the subscriptions, so that it delays no message.
+func (s *Session) allowsSubscriptions(serving bool) bool {
+	type subscription struct {
+		name    string
+		pattern bool
 	}
-	if !loggedIn || !serving && s.Port().Mode != Sentinel {
-		return false
-	}
-	denies := func(line string) bool {
-		args := bytes.Fields([]byte(line))
-		return a.Check(s.shared.Catalog.Find(args), args).Reason != acl.Allowed
-	}
-	if s.Monitoring.Load() && denies("MONITOR") || tracks && denies("CLIENT TRACKING ON") {
-		return false
-	}
-	for _, k := range []pubsub.Kind{pubsub.Channel, pubsub.Pattern, pubsub.Shard} {
-		for _, name := range s.SubscribedTo(k) {
-			if !a.CanSubscribe(name, k == pubsub.Pattern) {
+	byGrant := make(map[*auth.Grant][]subscription)
+	s.shared.PubSub.EachSubscription(&s.subscriber, func(k pubsub.Kind, name string, owner pubsub.Owner) {
+		if g := owner.(*auth.Grant); !g.IsGuest() {
+			byGrant[g] = append(byGrant[g], subscription{name, k == pubsub.Pattern})
+		}
+	})
+	for g, list := range byGrant {
+		a := g.Account()
+		if a == nil || !serving {
+			return false
+		}
+		for _, sub := range list {
+			if !a.CanSubscribe(sub.name, sub.pattern) {
 				return false
 			}
 		}

@@ -32,7 +32,7 @@ func (s *Session) Subscribe(k pubsub.Kind, name []byte) {
 	if s.IsPlain() {
 		s.subscriber.AllGroups.Store(true)
 	}
-	s.shared.PubSub.Subscribe(&s.subscriber, k, name)
+	s.shared.PubSub.Subscribe(&s.subscriber, k, name, s.Grant())
 	s.unconfirmed = true // see confirmSubscriptions
 	s.needsFeeds = s.needsFeeds || s.IsPlain() && (k == pubsub.Shard || notify.MayMatch(k, string(name)))
 	s.recheckSubscription(k, name)
@@ -78,6 +78,7 @@ func (s *Session) Monitor() bool {
 	if s.Monitoring.Swap(true) {
 		return false
 	}
+	s.beginFeed(monitorFeed)
 	s.out.HoldPushes() // the reply comes first
 	s.shared.monitors.Add(s.out, s.SeesCluster())
 	s.recheckMessages()
@@ -87,6 +88,7 @@ func (s *Session) Monitor() bool {
 func (s *Session) stopMonitoring() {
 	if s.Monitoring.Swap(false) {
 		s.shared.monitors.Remove(s.out)
+		s.endFeed(monitorFeed)
 	}
 }
 
@@ -96,12 +98,19 @@ func (s *Session) awaitsMessages() bool { return s.Subscribed() || s.Monitoring.
 
 // Track enables invalidation messages for the keys that the client reads.
 func (s *Session) Track(mode tracking.Mode) {
+	s.beginFeed(trackingFeed)
 	if s.IsPlain() {
 		s.shared.changes.StartFor(s.startContext(), func() { s.StartTracking(s, mode, s.executing) })
 	} else {
 		s.StartTracking(s, mode, s.executing)
 	}
 	s.recheckMessages()
+}
+
+// StopTracking disables invalidation messages.
+func (s *Session) StopTracking() {
+	s.Tracker.StopTracking()
+	s.endFeed(trackingFeed)
 }
 
 // Push sends a complete RESP message. It never blocks and is safe for concurrent use.

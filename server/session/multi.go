@@ -57,12 +57,14 @@ func (s *Session) Exec() error {
 	defer large.Resize(0) // the batch is flushed below
 	s.endTransaction()
 	if !t.Dirty {
-		s.authorizeQueue(t)
+		if err := s.authorizeTransaction(t, len(watches) > 0); err != nil {
+			return err
+		}
 	}
 	if t.Reader != nil && t.Writes && !t.Dirty {
 		f, err := s.followWrites(t)
 		if err != nil {
-			return err
+			return s.batch.TransactionError(t, err)
 		}
 		defer f.Close() // the batch is flushed below
 	}
@@ -70,7 +72,7 @@ func (s *Session) Exec() error {
 	t.SetWatches(watches)
 	s.execReplies = execReplies{silent: s.replyMode != ReplyOn}
 	if err := s.batch.AddTransaction(t, s.execReplies.silent); err != nil {
-		return err
+		return s.batch.TransactionError(t, err)
 	}
 	s.consumeSkip()
 	if t.HasLocal() || large != nil { // a queued SELECT or HELLO must take effect before the next command
@@ -189,7 +191,16 @@ func (s *Session) checkQueueable(args [][]byte, decl *spec.Command, cmd *Command
 	if cmd != nil && decl.Name != "SPUBLISH" {
 		return nil
 	}
-	if here, err := s.batch.Gate.Check(decl, args); !here || cmd != nil {
+	if cmd != nil {
+		_, err := s.batch.Gate.Check(decl, args)
+		return err
+	}
+	return s.checkRedirect(decl, args)
+}
+
+// checkRedirect returns the error for a data command that the client must send elsewhere.
+func (s *Session) checkRedirect(decl *spec.Command, args [][]byte) error {
+	if here, err := s.batch.Gate.Check(decl, args); !here {
 		return err
 	}
 	if leader, ok := s.RedirectTarget(decl, args); ok {
@@ -236,29 +247,16 @@ type queuedCommand struct {
 	cmd      *Command // nil if denial is set
 	denial   error
 	prepared func(*resp.Writer) error // if set, writes the reply in place of cmd
+	replay   func(*resp.Writer) error // if set, the command has already run, and this writes its reply
 }
 
 func (c *queuedCommand) Run(q *pipeline.Queued, w *resp.Writer) (silent bool) {
-	s := c.s
-	defer func(exec [][]byte) { s.executing, s.args = false, exec }(s.args)
-	s.executing, s.args = true, q.Args
-	mark, err := w.Mark(), c.denial
-	if err == nil && s.NeedsPassword() && q.Decl.Flags&spec.NoAuth == 0 { // an earlier command found the login ended
-		err = resp.ErrNoAuth
-	}
-	if err == nil && !s.Account().All() {
-		err = s.AuthorizeQueued(s.Account(), q.Decl, q.Args)
-	}
-	if err == nil {
-		start, waited := s.shared.Now(), s.waiter.Waited
-		if c.prepared != nil {
-			err = c.prepared(w)
-		} else {
-			err = s.runHandler(c.cmd, q.Args, w)
-		}
-		s.record(c.cmd, q.Args, s.shared.Now().Sub(start)-(s.waiter.Waited-waited), err)
+	s, mark := c.s, w.Mark()
+	var err error
+	if c.replay != nil {
+		err = c.replay(w)
 	} else {
-		s.batch.Recorder.Rejected(q.Decl)
+		err = c.call(q, w)
 	}
 	if err != nil {
 		w.Truncate(mark)
@@ -269,6 +267,32 @@ func (c *queuedCommand) Run(q *pipeline.Queued, w *resp.Writer) (silent bool) {
 	}
 	s.forceReply = false
 	return s.execReplies.silent
+}
+
+// call authorizes and runs the command. After an error, the caller must discard the output.
+func (c *queuedCommand) call(q *pipeline.Queued, w *resp.Writer) error {
+	s := c.s
+	defer func(exec [][]byte) { s.executing, s.args = false, exec }(s.args)
+	s.executing, s.args = true, q.Args
+	err := c.denial
+	if err == nil && (s.hasEnded() || s.NeedsPassword() && q.Decl.Flags&spec.NoAuth == 0) {
+		err = resp.ErrNoAuth
+	}
+	if err == nil && !s.Account().All() {
+		err = s.AuthorizeQueued(s.Account(), q.Decl, q.Args)
+	}
+	if err != nil {
+		s.batch.Recorder.Rejected(q.Decl)
+		return err
+	}
+	start, waited := s.shared.Now(), s.waiter.Waited
+	if c.prepared != nil {
+		err = c.prepared(w)
+	} else {
+		err = s.runHandler(c.cmd, q.Args, w)
+	}
+	s.record(c.cmd, q.Args, s.shared.Now().Sub(start)-(s.waiter.Waited-waited), err)
+	return err
 }
 
 // inline runs the command while the transaction is applied. The result runs on the session's goroutine.
@@ -287,7 +311,7 @@ func (c *queuedCommand) NextAccount(q *pipeline.Queued, a *users.Account) *users
 // predict returns the command's effects when run as account a. A denied command has no effects. The
 // returned Account is never nil.
 func (c *queuedCommand) predict(q *pipeline.Queued, a *users.Account) (e Effects) {
-	if c.cmd != nil && c.cmd.Predict != nil && a.Check(q.Decl, q.Args).Reason == acl.Allowed {
+	if c.cmd != nil && c.cmd.Predict != nil && c.replay == nil && a.Check(q.Decl, q.Args).Reason == acl.Allowed {
 		e = c.cmd.Predict(c.s, a, q.Args)
 	}
 	e.Account = cmp.Or(e.Account, a)

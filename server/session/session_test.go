@@ -65,7 +65,7 @@ func TestMessagesComeBeforeReset(t *testing.T) {
 	sh := newShared(t)
 	s := newSession(sh, Port{}, local)
 	defer s.cancel()
-	s.shared.PubSub.Subscribe(&s.subscriber, pubsub.Channel, []byte("x"))
+	s.shared.PubSub.Subscribe(&s.subscriber, pubsub.Channel, []byte("x"), s.Grant())
 	s.out.HoldPushes() // keep the message queued
 	s.shared.PubSub.Deliver([]byte("x"), []byte("first"), 0)
 	s.Reset()

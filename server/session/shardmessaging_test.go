@@ -62,8 +62,8 @@ func TestNotifyOfMoves(t *testing.T) {
 			var subscriber pubsub.Client
 			subscriber.Init(2, &messages)
 			subscriber.Proto.Store(3)
-			sh.PubSub.Subscribe(&subscriber, pubsub.Shard, []byte("foo"))
-			sh.PubSub.Subscribe(&subscriber, pubsub.Shard, []byte("bar"))
+			sh.PubSub.Subscribe(&subscriber, pubsub.Shard, []byte("foo"), nil)
+			sh.PubSub.Subscribe(&subscriber, pubsub.Shard, []byte("bar"), nil)
 			sh.notifyOfMoves(c.before, c.after)
 			synctest.Wait()
 			if got := cache.String() + messages.String(); got != c.want {

@@ -148,7 +148,8 @@ type Shared struct {
 	blockConfig       block.Config
 	batchConfig       pipeline.Config
 
-	enforceMu        sync.Mutex // makes EnforceUsers wait for the changes that another call has taken
+	enforced         atomic.Pointer[users.Table] // the users as of the last EnforceUsers
+	enforceMu        sync.Mutex                  // makes EnforceUsers wait for the changes that another call has taken
 	newClients       newClients
 	wakeups          wakeups
 	committing       chan struct{} // a lock; see commitChange
@@ -187,6 +188,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.buffers.Draining, sh.buffers.Fits = sh.buffersAwaitLog, sh.fitsHeap
 	sh.routeConfig = route.Config{NodeID: sh.NodeID, Machine: sh.Machine, Settings: sh.Settings, Log: sh.Log, LeaderWait: sh.LeaderWait}
 	sh.routeConfig.Init()
+	sh.PubSub.Unenforced = sh.unenforced
 	sh.initRouter()
 	sh.initNotify()
 	sh.routedNode = routed.Node{Machine: sh.Machine, Catalog: sh.Catalog, Source: &sh.source, SendNotifications: sh.Notify.Send}

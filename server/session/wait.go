@@ -94,9 +94,10 @@ func (s *Session) Unblock(withError bool) bool {
 // if the client leaves or reads too slowly, or the server shuts down.
 //
 // Download returns send's error only if nothing was written, so that it can be used as the reply.
-// It requires a connection and must not be called inside EXEC.
-func (s *Session) Download(send func(ctx context.Context, w io.Writer) error) error {
-	return s.download(send, nil)
+// It requires a connection and must not be called inside EXEC. The download ends if the user loses
+// the permission for the current command, or for a command line in alsoNeeds.
+func (s *Session) Download(send func(ctx context.Context, w io.Writer) error, alsoNeeds ...[][]byte) error {
+	return s.download(send, nil, alsoNeeds...)
 }
 
 // A Replica serves a Redis server that replicates from this node.
@@ -121,7 +122,12 @@ func (s *Session) Replicate(r Replica) error {
 	})
 }
 
-func (s *Session) download(send func(ctx context.Context, w io.Writer) error, onInput func(args [][]byte)) (err error) {
+func (s *Session) download(send func(ctx context.Context, w io.Writer) error, onInput func(args [][]byte), alsoNeeds ...[][]byte) (err error) {
+	s.beginFeed(downloadFeed, alsoNeeds...)
+	defer s.endFeed(downloadFeed)
+	if s.nc != nil && s.usersChanged() && !s.mayStay() { // see recheckMessages
+		s.Kill()
+	}
 	start, started := s.shared.Now(), false
 	s.auditDownload()
 	s.blockReading(func(ctx context.Context) {

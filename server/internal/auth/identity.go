@@ -26,6 +26,10 @@ type Session interface {
 	InTransaction() bool
 	// Quit closes the connection after the pending replies.
 	Quit()
+	// Kill closes the connection immediately. It is safe for concurrent use.
+	Kill()
+	// EachGrant calls visit with the Grant of each thing that the connection holds. It is safe for concurrent use.
+	EachGrant(visit func(*Grant))
 }
 
 // An Identity is the user of one session. Only the session's goroutine may use it, unless a
@@ -43,6 +47,8 @@ type Identity struct {
 	registered    bool                  // see Register
 	trusted       bool                  // see Trust
 	spared        atomic.Bool           // see Spare
+	revoked       atomic.Bool           // see MarkRevoked
+	grant         *Grant                // the last result of Grant, or nil
 	offered       *Certificate          // see OfferCertificate
 }
 
@@ -164,13 +170,17 @@ func (id *Identity) reload() bool {
 // Latest returns the session's user according to the current users, and whether the client counts as logged in. The
 // account is nil if the user was deleted, or the client gave a password that turned out to be revoked. It is safe
 // for concurrent use.
-func (id *Identity) Latest() (latest *users.Account, loggedIn bool) {
-	u, a, l := id.authority.Users, id.Account(), id.login.Load()
+func (id *Identity) Latest() (a *users.Account, loggedIn bool) {
+	return latest(id.authority.Users, id.Account(), id.login.Load())
+}
+
+// latest implements Identity.Latest for a login l, which may be nil, to account a.
+func latest(u *users.Users, a *users.Account, l *login) (current *users.Account, loggedIn bool) {
 	loggedIn = l != nil && l.holds(u)
-	if latest = u.Table().Get(a.Name); !a.Same(latest) || l != nil && (l.password != nil || l.certificate) && !loggedIn {
+	if current = u.Table().Get(a.Name); !a.Same(current) || l != nil && (l.password != nil || l.certificate) && !loggedIn {
 		return nil, false
 	}
-	return latest, loggedIn || latest.Open()
+	return current, loggedIn || current.Open()
 }
 
 // IsOperator reports whether the client has logged in with the password in the node's own configuration.

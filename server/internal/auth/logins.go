@@ -47,12 +47,15 @@ type registry struct {
 	mu      sync.Mutex
 	byUser  map[string]map[*Identity]struct{}
 	pending map[*Identity]uint64 // the value of round at the login
-	round   uint64               // counts the attempts to catch up
-	joined  uint64               // the last round that began before the node joined a cluster
+	// switched has the connections that held something when they last logged in, and so depend on earlier logins.
+	switched map[*Identity]struct{}
+	round    uint64 // counts the attempts to catch up
+	joined   uint64 // the last round that began before the node joined a cluster
 }
 
 // set gives id another account and login, which may be nil.
 func (r *registry) set(id *Identity, a *users.Account, l *login) {
+	hasGrants := id.hasGrants()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.removeLocked(id)
@@ -60,12 +63,16 @@ func (r *registry) set(id *Identity, a *users.Account, l *login) {
 	id.login.Store(l)
 	if r.byUser == nil {
 		r.byUser, r.pending = make(map[string]map[*Identity]struct{}), make(map[*Identity]uint64)
+		r.switched = make(map[*Identity]struct{})
+	}
+	if hasGrants {
+		r.switched[id] = struct{}{}
 	}
 	if r.byUser[a.Name] == nil {
 		r.byUser[a.Name] = make(map[*Identity]struct{})
 	}
 	r.byUser[a.Name][id] = struct{}{}
-	if l != nil && l.state.Load() == provisional {
+	if hasGrants || l != nil && l.state.Load() == provisional {
 		r.pending[id] = r.round
 	}
 }
@@ -76,6 +83,21 @@ func (r *registry) removeLocked(id *Identity) {
 		delete(r.byUser, name)
 	}
 	delete(r.pending, id)
+	delete(r.switched, id)
+}
+
+// eachLoginLocked calls visit for the login of id, if any, and for the earlier logins that id still depends on.
+func (r *registry) eachLoginLocked(id *Identity, visit func(*login)) {
+	if l := id.login.Load(); l != nil {
+		visit(l)
+	}
+	if _, ok := r.switched[id]; ok {
+		id.session.EachGrant(func(g *Grant) {
+			if g.login != nil {
+				visit(g.login)
+			}
+		})
+	}
 }
 
 // begin starts a round, which can confirm the logins so far.
@@ -92,11 +114,15 @@ func (r *registry) confirm(round uint64, u *users.Users) {
 	defer r.mu.Unlock()
 	later := make(map[*Identity]uint64) // a new map, because the old one keeps the size of the largest burst
 	for id, at := range r.pending {
-		if l := id.login.Load(); at >= round {
+		if at >= round {
 			later[id] = at
-		} else if l.holds(u) {
-			l.state.CompareAndSwap(provisional, confirmed)
+			continue
 		}
+		r.eachLoginLocked(id, func(l *login) {
+			if l.holds(u) {
+				l.state.CompareAndSwap(provisional, confirmed)
+			}
+		})
 	}
 	r.pending = later
 }
@@ -106,10 +132,10 @@ func (r *registry) resetLocked() {
 	r.joined = r.round
 	for _, ids := range r.byUser {
 		for id := range ids {
-			if l := id.login.Load(); l != nil {
+			r.eachLoginLocked(id, func(l *login) {
 				l.state.CompareAndSwap(confirmed, provisional)
 				r.pending[id] = r.round
-			}
+			})
 		}
 	}
 }
@@ -121,7 +147,8 @@ func (au *Authority) HasProvisional() bool {
 	return len(au.logins.pending) > 0
 }
 
-// Affected returns the connections of the users that have changed since the last call.
+// Affected returns the connections that may depend on the users that have changed since the last call. A connection
+// may be listed twice.
 func (au *Authority) Affected() (list []Session) {
 	names, all := au.Users.TakeChanged()
 	r := &au.logins
@@ -130,6 +157,11 @@ func (au *Authority) Affected() (list []Session) {
 	if all {
 		names = slices.Collect(maps.Keys(r.byUser))
 		au.wake()
+	}
+	if len(names) > 0 {
+		for id := range r.switched {
+			list = append(list, id.session)
+		}
 	}
 	for _, name := range names {
 		for id := range r.byUser[name] {

@@ -8,10 +8,11 @@ import (
 var syncUsersTopic = topic[bool, bool]{"users.sync", func(s *Service, _ bool) bool {
 	ctx, cancel := context.WithTimeout(s.sh.Aborted, queryTimeout)
 	defer cancel()
+	defer s.sh.EnforceUsers()
 	return s.sh.Auth.SyncUsers(ctx)
 }}
 
-// SyncUsers waits until the members have applied all committed changes to the users, so that a
+// SyncUsers waits until the members have enforced all committed changes to the users, so that a
 // revoked password or permission no longer works anywhere. A member that does not answer gets the
 // changes from the log later, so it does not fail the command.
 func (v View) SyncUsers() {

@@ -287,6 +287,10 @@ func (b *Batch) awaitKeys(it *item, keys [][]byte, deadline time.Time, hasData f
 			return block.Aborted
 		}
 	}
+	// This node may have applied a revocation and then the data, before the wait was checked again.
+	if (reason == block.Served || reason == block.TimedOut) && b.usersChanged() && !wait.Allowed() {
+		return block.Denied
+	}
 	return reason
 }
 

@@ -179,6 +179,9 @@ func (b *Batch) fail(it *item, err error) {
 func (b *Batch) reject(it *item, err error) {
 	it.refused = true
 	b.Recorder.Rejected(it.decl)
+	if it.txn != nil {
+		err = b.TransactionError(it.txn, err)
+	}
 	key, _ := it.firstKey()
 	b.WriteError(b.Out.Replies, b.Route.WireError(err, key))
 }

@@ -23,6 +23,8 @@ type Transaction struct {
 	Writes    bool     // some data command writes
 	Keyed     bool     // some data command, or WATCH, names a key
 	ExecArgs  [][]byte // the EXEC command, for MONITOR
+	// Begun is set if a session command has taken effect before the data commands; see Batch.TransactionError.
+	Begun bool
 	// Reader, if set, runs the data commands. The transaction has session commands and no writes.
 	Reader Reader
 	// Applied, if set, is called by this node's state machine once the writes have taken effect; see Queued.Inline.
@@ -198,6 +200,20 @@ func (t *Transaction) admit(g *admission.Gate) (reserved int64, err error) {
 	}})
 }
 
+// TransactionError returns the error with which EXEC fails because of err. Most errors promise that nothing has
+// happened, so a transaction that has begun fails with UNKNOWN instead.
+func (b *Batch) TransactionError(t *Transaction, err error) error {
+	if !t.Begun {
+		return err
+	}
+	b.Failure = api.ErrUnknownOutcome
+	return partialError(b.Route.WireError(err, t.firstKey))
+}
+
+func partialError(cause error) resp.Error {
+	return resp.Error("UNKNOWN the transaction has changed users or closed connections, but then failed: " + errorText(cause))
+}
+
 // transactionProposal returns the proposal for an EXEC.
 func (b *Batch) transactionProposal(it *item) api.Proposal {
 	t := it.txn
@@ -270,7 +286,11 @@ func (t *Transaction) writeReply(w *resp.Writer, dataReply []byte) {
 	if dataReply != nil {
 		n, rest, ok := resp.ArrayHeader(dataReply)
 		if t.dataCount == len(t.Queue) || !ok || n != t.dataCount { // nothing to splice in, or nothing was applied
-			w.Raw(dataReply)
+			if err := replyError(dataReply); t.Begun && err != nil {
+				w.Error(partialError(err))
+			} else {
+				w.Raw(dataReply)
+			}
 			return
 		}
 		elements = rest

@@ -123,6 +123,10 @@ func (t *Table) sendLocked(to *topic, by int64, kind string, parts ...[]byte) in
 	if to == nil {
 		return 0
 	}
+	if t.Unenforced != nil && t.Unenforced() {
+		kind, name := to.kind, to.name
+		to = to.filter(func(c *Client) bool { return c.names[kind][name].owner.AllowsSubscription(name, kind == Pattern) })
+	}
 	w := resp.NewWriter(2, t.buf)
 	w.Array(1 + len(parts))
 	w.BulkString(kind)

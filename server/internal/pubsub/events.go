@@ -43,7 +43,7 @@ func (o *topic) filter(keep func(*Client) bool) *topic {
 	if o == nil {
 		return nil
 	}
-	some := &topic{name: o.name}
+	some := &topic{kind: o.kind, name: o.name}
 	for _, c := range o.clients {
 		if keep(c) {
 			some.clients = append(some.clients, c)

@@ -35,6 +35,19 @@ type Conn interface {
 	FollowReply()
 }
 
+// An Owner is the authority under which a subscription was made. It must be safe for concurrent use.
+type Owner interface {
+	// AllowsSubscription reports whether the subscription may still receive messages. It is called with the table
+	// locked.
+	AllowsSubscription(name string, pattern bool) bool
+}
+
+// A subscription is one client's interest in one topic.
+type subscription struct {
+	index int // of the client in topic.clients
+	owner Owner
+}
+
 // Client holds one connection's subscriptions.
 type Client struct {
 	conn Conn
@@ -51,9 +64,8 @@ type Client struct {
 	counts    [numKinds]atomic.Int32
 	bytes     atomic.Int64
 	changed   atomic.Bool // see TakeChanged
-	// names maps each subscription to the client's index in topic.clients. It is guarded by
-	// Table.mu.
-	names [numKinds]map[string]int
+
+	names [numKinds]map[string]subscription // guarded by Table.mu
 }
 
 // Init sets the client's ID and connection. It must be called first.
@@ -72,6 +84,7 @@ func (c *Client) Subscribed() bool {
 
 // topic is a channel or pattern and its subscribers.
 type topic struct {
+	kind       Kind
 	name       string
 	clients    []*Client
 	index      int // index in Table.patterns, for patterns
@@ -81,6 +94,10 @@ type topic struct {
 // Table holds a node's subscriptions. The zero value is ready to use, and it is safe for concurrent
 // use.
 type Table struct {
+	// Unenforced, if set, reports whether an Owner may have lost permissions since its subscriptions were last
+	// checked. Each delivery then asks the Owner. It must be set before the first subscription.
+	Unenforced func() bool
+
 	clients   atomic.Int64 // number of subscribed clients
 	reachable atomic.Int64 // number of subscriptions that a published message can match
 
@@ -109,8 +126,8 @@ func (t *Table) Growth(k Kind, names [][]byte) (bytes, added int64) {
 	return t.bytes, added
 }
 
-// Subscribe subscribes c to name. It is a no-op if c is already subscribed.
-func (t *Table) Subscribe(c *Client, k Kind, name []byte) {
+// Subscribe subscribes c to name. It is a no-op if c is already subscribed, so the first owner stays.
+func (t *Table) Subscribe(c *Client, k Kind, name []byte, owner Owner) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, has := c.names[k][string(name)]; has {
@@ -121,12 +138,12 @@ func (t *Table) Subscribe(c *Client, k Kind, name []byte) {
 		tp = t.addLocked(k, string(name))
 	}
 	if c.names[k] == nil {
-		c.names[k] = make(map[string]int)
+		c.names[k] = make(map[string]subscription)
 	}
 	if !c.Subscribed() {
 		t.clients.Add(1)
 	}
-	c.names[k][tp.name] = len(tp.clients)
+	c.names[k][tp.name] = subscription{len(tp.clients), owner}
 	tp.clients = append(tp.clients, c)
 	if c.OnlyEvents {
 		tp.onlyEvents++
@@ -137,7 +154,7 @@ func (t *Table) Subscribe(c *Client, k Kind, name []byte) {
 }
 
 func (t *Table) addLocked(k Kind, name string) *topic {
-	tp := &topic{name: name}
+	tp := &topic{kind: k, name: name}
 	if t.topics[k] == nil {
 		t.topics[k] = make(map[string]*topic)
 	}
@@ -159,14 +176,15 @@ func (t *Table) Unsubscribe(c *Client, k Kind, name []byte) {
 }
 
 func (t *Table) removeLocked(c *Client, k Kind, name string) {
-	index, has := c.names[k][name]
+	removed, has := c.names[k][name]
 	if !has {
 		return
 	}
 	tp := t.topics[k][name]
 	last := len(tp.clients) - 1
-	tp.clients[index] = tp.clients[last]
-	tp.clients[index].names[k][name] = index
+	moved := tp.clients[last]
+	tp.clients[removed.index] = moved
+	moved.names[k][name] = subscription{removed.index, moved.names[k][name].owner}
 	tp.clients[last] = nil
 	tp.clients = tp.clients[:last]
 	if c.OnlyEvents {
@@ -219,6 +237,20 @@ func (t *Table) Names(c *Client, k Kind) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Sorted(maps.Keys(c.names[k]))
+}
+
+// EachSubscription calls visit, with the table locked, for each of c's subscriptions.
+func (t *Table) EachSubscription(c *Client, visit func(k Kind, name string, owner Owner)) {
+	if !c.Subscribed() {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for k := range numKinds {
+		for name, s := range c.names[k] {
+			visit(k, name, s.owner)
+		}
+	}
 }
 
 // Active returns the names that have subscribers, sorted.

@@ -40,10 +40,10 @@ func TestDropRelayed(t *testing.T) {
 	for i, c := range []*Client{&plain, &clusterClient, &other} {
 		c.Init(int64(i+1), new(conn))
 		c.AllGroups.Store(c != &clusterClient)
-		table.Subscribe(c, Channel, []byte("lost"))
+		table.Subscribe(c, Channel, []byte("lost"), nil)
 	}
-	table.Subscribe(&plain, Shard, []byte("lost"))
-	table.Subscribe(&clusterClient, Shard, []byte("lost"))
+	table.Subscribe(&plain, Shard, []byte("lost"), nil)
+	table.Subscribe(&clusterClient, Shard, []byte("lost"), nil)
 	if ids := table.DropRelayed(Shard, []byte("lost")); !slices.Equal(ids, []int64{1}) || plain.Subscribed() || table.Clients() != 2 {
 		t.Errorf("dropped the clients %v and kept %d, want only the first dropped", ids, table.Clients())
 	}
@@ -73,7 +73,7 @@ func TestTableAgreesWithAList(t *testing.T) {
 			c, one := clients[i], pair{i, kind, name}
 			switch rnd.IntN(8) {
 			case 0, 1, 2:
-				table.Subscribe(&c.listener, kind, []byte(name))
+				table.Subscribe(&c.listener, kind, []byte(name), nil)
 				if !slices.Contains(list, one) {
 					list = append(list, one)
 				}
@@ -184,5 +184,32 @@ func check(t *testing.T, table *Table, clients []*conn, listed func(k Kind, clie
 		if got := table.Active(k); !slices.Equal(got, want) || table.Size(k) != len(want) {
 			t.Fatalf("active are %q (%d), want %q", got, table.Size(k), want)
 		}
+	}
+}
+
+type recordingConn struct{ pushes int }
+
+func (c *recordingConn) Push([]byte)  { c.pushes++ }
+func (c *recordingConn) FollowReply() {}
+
+type fixedOwner bool
+
+func (o fixedOwner) AllowsSubscription(string, bool) bool { return bool(o) }
+
+// A message that follows a revocation at once must not reach a subscriber that has yet to be disconnected.
+func TestDeliveryAsksOwnersUntilEnforced(t *testing.T) {
+	table := Table{Unenforced: func() bool { return true }}
+	name := []byte("news")
+	var conns [2]recordingConn
+	for i := range conns {
+		c := new(Client)
+		c.Init(int64(i+1), &conns[i])
+		for k := range numKinds {
+			table.Subscribe(c, k, name, fixedOwner(i == 0))
+		}
+	}
+	receivers := table.Deliver(name, nil, 0) + table.DeliverShard(name, nil, 0)
+	if receivers != 3 || conns[0].pushes != 3 || conns[1].pushes != 0 {
+		t.Errorf("got %d receivers and the pushes %v, want 3 to the first client", receivers, conns)
 	}
 }
