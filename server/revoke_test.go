@@ -31,6 +31,18 @@ func TestSubscriptionKeepsItsUser(t *testing.T) {
 	c.expectEOF()
 }
 
+// As in Redis, the client gets the reply to the command that disconnects it.
+func TestRevokingTheOwnAccess(t *testing.T) {
+	for begin, rule := range map[string]string{"SUBSCRIBE a": "resetchannels", "CLIENT TRACKING ON": "-client|tracking"} {
+		c := newTestServer(t).dial()
+		c.send(inline("ACL SETUSER a on >pw +@all &*", "HELLO 3 AUTH a pw", begin, "PING"))
+		c.readUntil("+PONG\r\n")
+		c.send(inline("ACL SETUSER a "+rule, "PING"))
+		c.expect(ok)
+		c.expectEOF()
+	}
+}
+
 func TestResetEndsTheDependenceOnAUser(t *testing.T) {
 	s := newTestServer(t)
 	admin, c := s.dial(), s.dial()
@@ -39,6 +51,16 @@ func TestResetEndsTheDependenceOnAUser(t *testing.T) {
 	c.readUntil("+RESET\r\n")
 	admin.roundTrip(inline("ACL DELUSER a"), ":1\r\n")
 	c.roundTrip("PING\r\n", "+PONG\r\n")
+}
+
+func TestTransactionThatDeletesItsUser(t *testing.T) {
+	s := newTestServer(t)
+	admin, c := s.dial(), s.dial()
+	c.roundTrip(inline("ACL SETUSER u on >pw +@all", "AUTH u pw"), ok+ok)
+	c.send(inline("MULTI", "ACL DELUSER u", "CLIENT KILL USER default", "EXEC"))
+	c.expect(ok + "+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n-" + string(resp.ErrNoAuth) + "\r\n")
+	c.expectEOF()
+	admin.roundTrip("PING\r\n", "+PONG\r\n")
 }
 
 func TestRevocationsInTransactions(t *testing.T) {

@@ -366,9 +366,8 @@ func (s caller) changeUsers(edit func(t *users.Table) ([]system.UserChange, erro
 	if s.shared.Auth.HasProvisional() { // the logins so far should outlive their passwords
 		_ = s.shared.Auth.Confirm(s.Context()) // otherwise they end, which is safe
 	}
-	err := s.Spare(func() error { return s.retryConflicts(func() error { return s.commitUserChanges(edit) }) })
+	err := s.ChangeUsers(func() error { return s.retryConflicts(func() error { return s.commitUserChanges(edit) }) })
 	if err == nil {
-		s.EnforceOwnChange()
 		s.srv.Nodes.View(s.Context(), true).SyncUsers() // the users are shared, whichever port the client uses
 	}
 	return err

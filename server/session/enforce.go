@@ -58,20 +58,33 @@ func (sh *Shared) EnforceUsers() {
 		if w := s.waiter.Current(); w != nil {
 			w.Recheck()
 		}
-		if !s.mayStay() && (!s.Spared() || s.awaitsMessages()) {
-			s.MarkRevoked()
+		if s.mayStay() {
+			continue
+		}
+		if s.MarkRevoked(); s.Spared() { // ChangeUsers closes the connection after the reply
+			sh.PubSub.Leave(&s.subscriber)
+			s.stopMonitoring()
+		} else {
 			s.Kill()
 		}
 	}
 	sh.enforced.Store(t)
 }
 
-// EnforceOwnChange is EnforceUsers after a change that the session has made inside Spare, where it is not killed.
-func (s *Session) EnforceOwnChange() {
-	if s.shared.EnforceUsers(); s.nc != nil && !s.Trusted() && !s.mayStay() {
-		s.MarkRevoked()
+// ChangeUsers calls change, and enforces the users on this node. If that ends the session itself, the client still gets
+// its reply, as in Redis.
+func (s *Session) ChangeUsers(change func() error) error {
+	sh := s.shared
+	err := s.Spare(func() error {
+		defer sh.EnforceUsers()
+		return change()
+	})
+	sh.enforceMu.Lock() // wait for any call that has seen the session spared
+	defer sh.enforceMu.Unlock()
+	if s.Revoked() {
 		s.Quit()
 	}
+	return err
 }
 
 // unenforced reports whether the users have changed since EnforceUsers last ran.

@@ -109,6 +109,14 @@ func (r *revocation) check(t *testing.T) {
 			}
 		})
 	}
+	t.Run("a replica", func(t *testing.T) {
+		user, c := r.logIn(t)
+		proc.Must(t, c.Send("PSYNC ? -1\r\n"))
+		_, err := c.ReadUntil("REDIS")
+		proc.Must(t, err)
+		converse(t, dialRaw(t, r.admin), "MULTI", "ACL SETUSER "+user+" -psync", "SET {jobs}k secret", "EXEC", "DEL {jobs}k")
+		wantDisconnected(t, c)
+	})
 	t.Run("a script's message", func(t *testing.T) {
 		user, c := r.logIn(t)
 		converse(t, c, "SUBSCRIBE news")

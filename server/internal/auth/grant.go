@@ -42,8 +42,9 @@ func (g *Grant) AllowsSubscription(name string, pattern bool) bool {
 	if a := g.Account(); a != nil && a.CanSubscribe(name, pattern) {
 		return true
 	}
-	g.id.MarkRevoked()
-	go g.id.session.Kill() // the caller holds a lock that Kill needs
+	if g.id.MarkRevoked(); !g.id.Spared() {
+		go g.id.session.Kill() // the caller holds a lock that Kill needs
+	}
 	return false
 }
 
