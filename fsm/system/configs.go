@@ -4,7 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
+	"slices"
+	"strings"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -21,29 +22,70 @@ const (
 // a restored disk. This package treats the names of items and their digests as opaque text. A Configs is immutable,
 // and stored as JSON, so field names are part of the format. A nil *Configs is empty.
 type Configs struct {
-	// Nodes maps a member's ID to the digest of each item in its configuration.
-	Nodes map[string]map[string]string `json:",omitempty"`
-	// Edits holds the latest edit of each item.
-	Edits map[string]ConfigEdit `json:",omitempty"`
+	Nodes []NodeConfig `json:",omitempty"` // ordered by ID
+	Edits ConfigItems  `json:",omitempty"` // the latest edit of each item
 }
 
-// ConfigEdit is the value that a node's configuration has given to an item.
-type ConfigEdit struct{ Node, Digest string }
+// NodeConfig is the record of a member's configuration.
+type NodeConfig struct {
+	ID    string
+	Items ConfigItems `json:",omitempty"`
+}
 
-// Of returns the items of a member, and whether it has ever recorded any. The caller must not change the map.
-func (c *Configs) Of(node string) (items map[string]string, ok bool) {
-	if c != nil {
-		items, ok = c.Nodes[node]
+// ConfigItem is the value that a configuration gives to a setting or a user.
+type ConfigItem struct {
+	Name, Digest string
+	Node         string `json:",omitempty"` // in Configs.Edits, the member that made the edit
+}
+
+// ConfigItems is ordered by name.
+type ConfigItems []ConfigItem
+
+// Get returns the named item, or the zero value.
+func (list ConfigItems) Get(name string) ConfigItem {
+	if i, ok := slices.BinarySearchFunc(list, name, func(it ConfigItem, name string) int { return strings.Compare(it.Name, name) }); ok {
+		return list[i]
 	}
-	return items, ok
+	return ConfigItem{}
+}
+
+// with returns a copy of list after changes. A change without a digest removes its item.
+func (list ConfigItems) with(changes ConfigItems) (next ConfigItems) {
+	for _, c := range changes {
+		for ; len(list) > 0 && list[0].Name <= c.Name; list = list[1:] {
+			if list[0].Name != c.Name {
+				next = append(next, list[0])
+			}
+		}
+		if c.Digest != "" {
+			next = append(next, c)
+		}
+	}
+	return append(next, list...)
+}
+
+// Of returns the items of a member, and whether it has ever recorded any. The caller must not change the slice.
+func (c *Configs) Of(node string) (_ ConfigItems, ok bool) {
+	if i, ok := c.find(node); ok {
+		return c.Nodes[i].Items, true
+	}
+	return nil, false
+}
+
+// find returns the index at which a member's record is or would be inserted.
+func (c *Configs) find(node string) (int, bool) {
+	if c == nil {
+		return 0, false
+	}
+	return slices.BinarySearchFunc(c.Nodes, node, func(n NodeConfig, id string) int { return strings.Compare(n.ID, id) })
 }
 
 // LastEdit returns the latest edit of an item, or the zero value.
-func (c *Configs) LastEdit(item string) ConfigEdit {
+func (c *Configs) LastEdit(item string) ConfigItem {
 	if c == nil {
-		return ConfigEdit{}
+		return ConfigItem{}
 	}
-	return c.Edits[item]
+	return c.Edits.Get(item)
 }
 
 // WithoutNodes returns the part of c that a new cluster inherits, or nil.
@@ -92,7 +134,8 @@ type ConfigChange struct {
 	Edited       bool // the value is an edit, and not merely news to the cluster
 }
 
-// ConfigRecord returns a command that updates a member's record. It changes no setting and no user.
+// ConfigRecord returns a command that updates a member's record. The changes must be ordered by item. The
+// command changes no setting and no user.
 func ConfigRecord(node string, changes ...ConfigChange) entry.Command {
 	words := []string{cmdConfigRecord, node}
 	for _, c := range changes {
@@ -110,30 +153,30 @@ func (s *State) recordConfig(node string, words []string) (*State, error) {
 	if _, ok := s.Member(node); !ok {
 		return s, fmt.Errorf("node %q is not a member", node)
 	}
-	next := &Configs{Nodes: make(map[string]map[string]string), Edits: make(map[string]ConfigEdit)}
-	if s.configs != nil {
-		maps.Copy(next.Nodes, s.configs.Nodes)
-		maps.Copy(next.Edits, s.configs.Edits)
-	}
-	items := make(map[string]string)
-	maps.Copy(items, next.Nodes[node])
-	next.Nodes[node] = items
+	var changes, edits ConfigItems
 	for ; len(words) > 0; words = words[3:] {
-		item, digest := words[0], words[1]
-		if !isASCII(item, maxConfigItem) || !isASCII(digest, maxConfigDigest) || !isBool(words[2]) {
+		name, digest := words[0], words[1]
+		ordered := len(changes) == 0 || changes[len(changes)-1].Name < name
+		if !ordered || !isASCII(name, maxConfigItem) || !isASCII(digest, maxConfigDigest) || !isBool(words[2]) {
 			return s, errors.New("malformed record of a configuration")
 		}
-		if digest == "" {
-			delete(items, item)
-			continue
-		}
-		items[item] = digest
-		if _, known := next.Edits[item]; words[2] == "true" && (known || len(next.Edits) < maxConfigItems) {
-			next.Edits[item] = ConfigEdit{node, digest}
+		if changes = append(changes, ConfigItem{Name: name, Digest: digest}); words[2] == "true" && digest != "" {
+			edits = append(edits, ConfigItem{name, digest, node})
 		}
 	}
-	if len(items) > maxConfigItems {
+	next := new(Configs)
+	if s.configs != nil {
+		next.Nodes, next.Edits = slices.Clone(s.configs.Nodes), s.configs.Edits
+	}
+	i, ok := next.find(node)
+	if !ok {
+		next.Nodes = slices.Insert(next.Nodes, i, NodeConfig{ID: node})
+	}
+	if next.Nodes[i].Items = next.Nodes[i].Items.with(changes); len(next.Nodes[i].Items) > maxConfigItems {
 		return s, fmt.Errorf("a configuration can have %d items at most", maxConfigItems)
+	}
+	if next.Edits = next.Edits.with(edits); len(next.Edits) > maxConfigItems { // a forgotten edit counts as a command
+		next.Edits = edits
 	}
 	return s.WithConfigs(next), nil
 }
@@ -143,12 +186,11 @@ func (s *State) hasConfigs() bool { return s.Version() >= feature.ConfigEdits }
 
 // dropConfig forgets the record of a former member.
 func (s *State) dropConfig(node string) *State {
-	if _, ok := s.configs.Of(node); !ok {
+	i, ok := s.configs.find(node)
+	if !ok {
 		return s
 	}
-	next := &Configs{Nodes: maps.Clone(s.configs.Nodes), Edits: s.configs.Edits}
-	delete(next.Nodes, node)
-	return s.WithConfigs(next)
+	return s.WithConfigs(&Configs{Nodes: slices.Delete(slices.Clone(s.configs.Nodes), i, i+1), Edits: s.configs.Edits})
 }
 
 // isASCII reports whether text has at most limit bytes, all of which survive JSON.

@@ -16,18 +16,20 @@ func TestConfigRecord(t *testing.T) {
 	if _, err := s.Apply(record.Args); err == nil || s.CheckSupported(record.Args) == nil {
 		t.Error("the previous cluster version accepts a record")
 	}
-	const edits = `"Edits":{"y":{"Node":"a","Digest":"2"}}}`
+	const x, y = `{"Name":"x","Digest":"1"}`, `{"Name":"y","Digest":"2"}`
+	const edits = `"Edits":[{"Name":"y","Digest":"2","Node":"a"}]}`
 	for _, tt := range []struct {
 		command entry.Command
 		want    string // empty if the command fails
 	}{
 		{ClusterVersion(feature.ConfigEdits), "null"},
-		{record, `{"Nodes":{"a":{"x":"1","y":"2"}},` + edits},
+		{record, `{"Nodes":[{"ID":"a","Items":[` + x + "," + y + `]}],` + edits},
 		{ConfigRecord("c"), ""},
+		{ConfigRecord("b", ConfigChange{"y", "1", false}, ConfigChange{"x", "1", false}), ""},
 		{ConfigRecord("b", ConfigChange{"\xff", "1", false}), ""},
-		{ConfigRecord("b"), `{"Nodes":{"a":{"x":"1","y":"2"},"b":{}},` + edits},
-		{ConfigRecord("a", ConfigChange{"y", "", true}), `{"Nodes":{"a":{"x":"1"},"b":{}},` + edits},
-		{MemberLeft("a"), `{"Nodes":{"b":{}},` + edits},
+		{ConfigRecord("b"), `{"Nodes":[{"ID":"a","Items":[` + x + "," + y + `]},{"ID":"b"}],` + edits},
+		{ConfigRecord("a", ConfigChange{"y", "", true}), `{"Nodes":[{"ID":"a","Items":[` + x + `]},{"ID":"b"}],` + edits},
+		{MemberLeft("a"), `{"Nodes":[{"ID":"b"}],` + edits},
 	} {
 		before := string(s.Configs().Encode())
 		next, err := s.Apply(tt.command.Args)
