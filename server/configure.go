@@ -39,6 +39,8 @@ type Startup struct {
 	Ignored []string
 	// Reported overrides what CONFIG GET returns for the listeners and for the location of Redis's files.
 	Reported map[string]string
+	// Directory holds the record with which the node recognizes edits. If it is zero, nothing counts as an edit.
+	Directory Directory
 }
 
 // Directive is one line of a configuration.
@@ -60,17 +62,13 @@ func (s *Server) Configure(st Startup) error {
 		return err
 	}
 	if st.ACLFile != "" {
-		s.shared.Users.MarkACLFile()
-		s.commands.ACLFile = &commands.ACLFile{Path: st.ACLFile, Read: st.ReadACLFile}
+		s.commands.ACLFile = &commands.ACLFile{Path: st.ACLFile, Read: st.ReadACLFile, Synced: s.aclFileSynced}
 	}
 	s.commands.Backups.LocalLogin.Store(slices.ContainsFunc(s.shared.Users.Unlogged(), s.restrictsDefault))
 	s.auditConfiguredUsers()
-	if len(s.commands.InitialSettings()) > 0 {
-		s.shared.SettingsProposed.Store(&s.settingsProposed)
-	}
+	s.shared.SettingsProposed.Store(&s.settingsProposed)
 	s.commands.Reported = st.Reported
-	s.configured.ignored.Store(&st.Ignored)
-	s.configured.set(slices.Concat(st.Settings, st.Fallbacks))
+	s.trackEdits(st)
 	return nil
 }
 
@@ -80,13 +78,11 @@ func (s *Server) InitialSettings() []system.Value { return s.commands.InitialSet
 // defineUsers tolerates an unclosed selector before another selector, because a configuration that
 // has started a node must still do so after an upgrade.
 func (s *Server) defineUsers(list []Directive, from users.Source) error {
-	options := s.shared.RuleOptions()
 	for _, d := range list {
-		rules := acl.DropUnclosed(d.Args)
-		if len(rules) < len(d.Args) {
+		if len(acl.DropUnclosed(d.Args)) < len(d.Args) {
 			s.shared.Log.Warn("a selector without a closing parenthesis is ignored", "user", d.Name, "source", d.Source)
 		}
-		user, err := s.shared.Users.Commands.NewUserWith(d.Name, options).ModifyWith(rules, options)
+		user, err := s.parseUser(d)
 		if err == nil {
 			err = s.shared.Users.Define(user, from)
 		}
@@ -95,6 +91,11 @@ func (s *Server) defineUsers(list []Directive, from users.Source) error {
 		}
 	}
 	return nil
+}
+
+func (s *Server) parseUser(d Directive) (*acl.User, error) {
+	options := s.shared.RuleOptions()
+	return s.shared.Users.Commands.NewUserWith(d.Name, options).ModifyWith(acl.DropUnclosed(d.Args), options)
 }
 
 // restrictsDefault reports whether u is a default user that needs a password or lacks a permission.
@@ -120,15 +121,21 @@ func (s *Server) renameCommands(list []Directive) error {
 	return nil
 }
 
-// proposeInitialSettings proposes the configured cluster-wide settings for which the cluster has no
-// value, and logs those for which it has another. The caller must have passed a read barrier.
+// proposeInitialSettings commits the edits of the configuration. It then proposes the configured cluster-wide settings
+// for which the cluster has no value, and logs those for which it has another. The caller must have passed a read barrier.
 func (s *Server) proposeInitialSettings() {
 	const maxClientDelay = 5 * time.Second // the cluster may have lost its leader meanwhile
 	admitClients := sync.OnceFunc(func() { close(s.settingsProposed) })
 	defer admitClients()
 	defer time.AfterFunc(maxClientDelay, admitClients).Stop()
 
-	s.background(s.logOverrides)
+	if edits := s.edits.Load(); edits != nil {
+		if !edits.Apply(s.shared.Stopping) {
+			return
+		}
+		s.background(func() { edits.Run(s.shared.Stopping) })
+		s.background(func() { s.logOverrides(edits) })
+	}
 	configured := slices.ContainsFunc(s.commands.InitialSettings(), func(v system.Value) bool { return v.Name == system.AuditScripts })
 	if s.shared.AuditLog != nil && !configured {
 		s.background(s.enableScriptOrigins)
@@ -204,6 +211,6 @@ func (s *Server) clusterLacks(v system.Value) bool {
 	if v.Name == system.Databases {
 		return current.N < v.N
 	}
-	_, isSet := s.configured.cluster.Load().Override(v.Name)
+	_, isSet := s.settingsState.Load().Override(v.Name)
 	return !isSet && current != v
 }

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -20,6 +21,7 @@ import (
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/export"
 	"github.com/raftkv/raftkv/server/internal/clusterwide"
+	"github.com/raftkv/raftkv/server/internal/configedit"
 	"github.com/raftkv/raftkv/server/internal/tracking"
 	"github.com/raftkv/raftkv/server/observe/auditlog"
 	"github.com/raftkv/raftkv/server/observe/diagnosis"
@@ -106,8 +108,13 @@ type Server struct {
 	stop     context.CancelFunc // cancels shared.Stopping
 	work     sync.WaitGroup     // sessions and background goroutines
 
-	configured       configuredValues
-	settingsProposed chan struct{} // see session.Shared.SettingsProposed
+	// Configure sets these three, edits last.
+	startup       Startup
+	configuration *configedit.Configuration
+	edits         atomic.Pointer[configedit.Tracker]
+
+	settingsState    atomic.Pointer[system.State] // as of the last change of a setting
+	settingsProposed chan struct{}                // see session.Shared.SettingsProposed
 
 	rejecting chan struct{} // semaphore for TLS clients that are being rejected
 
@@ -201,7 +208,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s.commands.Nodes = clusterwide.New(s.shared, func() bool { return rep.SlowEntry().Index != 0 }, s.commands.PrepareSetting(s.shared))
 	o.Settings.MaxCommand.Chunking = m.AcceptsChunks
 	s.trackUsers(&o)
-	m.OnSettings(s.configured.cluster.Store)
+	m.OnSettings(s.settingsState.Store)
 	started := time.Now()
 	m.SetClock(func() int64 { return int64(time.Since(started)) })
 	return s

@@ -408,11 +408,7 @@ func TestUnreadableUsers(t *testing.T) {
 
 // The password flag applies until the log sets a password.
 func TestPasswordOfFlag(t *testing.T) {
-	var log bytes.Buffer
-	s := newTestServer(t, func(o *Options) {
-		o.RequirePass = "flag"
-		o.Logger = slog.New(slog.NewTextHandler(&log, nil))
-	})
+	s := newTestServer(t, func(o *Options) { o.RequirePass = "flag" })
 	c := s.dial()
 	c.send("PING\r\nAUTH flag\r\nACL SETUSER default -flushall\r\n")
 	c.expect("-" + string(resp.ErrNoAuth) + "\r\n" + ok + ok)
@@ -421,9 +417,6 @@ func TestPasswordOfFlag(t *testing.T) {
 	d := s.dial()
 	d.send("AUTH flag\r\nAUTH other\r\n")
 	d.expect("-" + string(resp.ErrWrongPass) + "\r\n" + ok)
-	if n := strings.Count(log.String(), "--requirepass is ignored"); n != 1 {
-		t.Errorf("warned %d times: %s", n, log.String())
-	}
 }
 
 func TestLocalUser(t *testing.T) {

@@ -60,7 +60,6 @@ func (s *Server) watchUsers() {
 	}
 	s.background(func() {
 		if sh.Users.Await(sh.Stopping); sh.Users.CaughtUp() {
-			sh.Users.LogRemovals()
 			s.proposeInitialSettings()
 		}
 	})
@@ -80,6 +79,9 @@ func (s *Server) watchUsers() {
 		default:
 		}
 		sh.EnforceUsers()
+		if edits := s.edits.Load(); edits != nil {
+			edits.Notify()
+		}
 		localLogin.Store(ownLogin || sh.Users.Table().Inherits())
 	}
 }

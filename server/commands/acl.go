@@ -114,7 +114,7 @@ func cmdACLDeluser(s caller, args [][]byte, w *resp.Writer) error {
 	deleted := 0
 	err := s.changeUsers(func(t *users.Table) (changes []system.UserChange, _ error) {
 		for _, name := range names {
-			if a := t.Get(name); a.Defined() || t.Omits(name) {
+			if a := t.Get(name); a.Defined() {
 				changes = append(changes, system.UserChange{Name: name, Rules: users.Tombstone})
 			} else if a != nil {
 				changes = append(changes, system.UserChange{Name: name})
@@ -297,17 +297,8 @@ func (s caller) setUser(name string, rules []string) error {
 		if err != nil {
 			return nil, resp.Error("ERR " + err.Error())
 		}
-		return putUser(t, name, stored), nil
+		return t.Put(name, stored), nil
 	})
-}
-
-// putUser returns the changes that store a user. It deletes a tombstone first, so that the user does
-// not inherit the logins of its predecessor.
-func putUser(t *users.Table, name string, stored []string) (changes []system.UserChange) {
-	if t.Record(name).Rules == users.Tombstone {
-		changes = append(changes, system.UserChange{Name: name})
-	}
-	return append(changes, system.UserChange{Name: name, Rules: strings.Join(stored, "\n")})
 }
 
 // applyRules applies ACL SETUSER rules to user. It returns the resulting user and the rules to

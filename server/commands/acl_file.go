@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,6 +21,8 @@ type ACLFile struct {
 	Path string
 	// Read parses the file as at startup.
 	Read func() ([]Directive, error)
+	// Synced is called when the file and the cluster have the same users.
+	Synced func(context.Context)
 
 	saveMu sync.Mutex // held by ACL SAVE
 }
@@ -47,14 +50,18 @@ func cmdACLLoad(s caller, _ [][]byte, w *resp.Writer) error {
 		return resp.Error("ERR " + err.Error() + ". WARNING: ACL errors detected, no change to the previously active ACL rules was performed")
 	}
 	elsewhere := s.srv.Nodes.View(s.Context(), true).FileUsers()
-	return replyOKOnSuccess(w, s.changeUsers(func(t *users.Table) ([]system.UserChange, error) {
+	err = s.changeUsers(func(t *users.Table) ([]system.UserChange, error) {
 		changes := s.replaceUsers(t, loaded, elsewhere)
 		// Unchanged users are part of the entry, so that two loads at once do not leave a mix of their files.
 		if !slices.ContainsFunc(changes, func(c system.UserChange) bool { return t.Record(c.Name).Rules != c.Rules }) {
 			return nil, nil
 		}
 		return changes, nil
-	}))
+	})
+	if err == nil {
+		s.srv.ACLFile.Synced(s.Context())
+	}
+	return replyOKOnSuccess(w, err)
 }
 
 // readACLFile returns the stored rules of the file's users, by name. It rejects a file with which
@@ -83,7 +90,7 @@ func (s caller) readACLFile() (map[string][]string, error) {
 // replaceUsers returns the changes that replace the users in t with the loaded users. elsewhere lists
 // more names that nodes may define. The users of directives stay, and so does an omitted default user.
 func (s caller) replaceUsers(t *users.Table, loaded map[string][]string, elsewhere []string) (changes []system.UserChange) {
-	names := slices.Concat(t.Names(), t.Omitted(), elsewhere)
+	names := slices.Concat(t.Names(), elsewhere)
 	for name := range loaded {
 		names = append(names, name)
 	}
@@ -91,11 +98,11 @@ func (s caller) replaceUsers(t *users.Table, loaded map[string][]string, elsewhe
 	for _, name := range slices.Compact(names) {
 		switch source := s.shared.Users.SourceOf(name); {
 		case loaded[name] != nil:
-			changes = append(changes, putUser(t, name, loaded[name])...)
+			changes = append(changes, t.Put(name, loaded[name])...)
 		case name != users.Default && source != users.Directive:
 			changes = append(changes, system.UserChange{Name: name, Rules: users.Tombstone})
 		case source == users.ACLFile && !t.Logged(name) && !t.IsCopy(): // otherwise a restart would drop the password
-			changes = append(changes, putUser(t, name, t.Default().At(s.ruleVersion()).Stored())...)
+			changes = append(changes, t.Put(name, t.Default().At(s.ruleVersion()).Stored())...)
 		}
 	}
 	return changes
@@ -119,6 +126,7 @@ func cmdACLSave(s caller, _ [][]byte, w *resp.Writer) error {
 		s.shared.Log.Warn("cannot write the ACL file", "file", file.Path, "error", err)
 		return errACLSave
 	}
+	file.Synced(s.Context())
 	w.OK()
 	return nil
 }

@@ -9,6 +9,7 @@ package eviction
 
 import (
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +30,10 @@ type Evictor struct {
 	cluster  Cluster     // nil before Join
 	queries  api.Queries // nil before Join
 	memory   Memory
+
+	policyMu sync.Mutex    // serializes the changes of policy
+	state    *system.State // guarded by policyMu; what policy derives from
+	held     bool          // guarded by policyMu; see Hold
 
 	epoch      time.Time // the start of the clock that access and writes use
 	access     atomic.Pointer[accessTable]
@@ -70,15 +75,28 @@ func parsePolicy(name string) *policy {
 func New(m *fsm.Machine, s *settings.Settings, now func() time.Time) *Evictor {
 	e := &Evictor{machine: m, settings: s, now: now, memory: unlimited, epoch: now(), chosen: make(map[uint64]bool)}
 	m.OnSettings(s.Adopt)
-	m.OnSettings(e.updatePolicy)
+	m.OnSettings(func(state *system.State) {
+		e.policyMu.Lock()
+		defer e.policyMu.Unlock()
+		e.state = state
+		e.updatePolicyLocked()
+	})
 	m.TrackAccess(e)
 	return e
 }
 
-// updatePolicy switches to the cluster-wide maxmemory-policy or, if none is set, to this node's
+// Hold stops or resumes evictions. A node holds them while its configuration may be about to change the policy.
+func (e *Evictor) Hold(hold bool) {
+	e.policyMu.Lock()
+	defer e.policyMu.Unlock()
+	e.held = hold
+	e.updatePolicyLocked()
+}
+
+// updatePolicyLocked switches to the cluster-wide maxmemory-policy or, if none is set, to this node's
 // own. Eviction is disabled until the cluster version supports it.
-func (e *Evictor) updatePolicy(state *system.State) {
-	name := e.settings.Policy
+func (e *Evictor) updatePolicyLocked() {
+	state, name := e.state, e.settings.Policy
 	if n, set := state.Override(system.MaxMemoryPolicy); set {
 		name = system.Policies[n]
 	}
@@ -88,7 +106,7 @@ func (e *Evictor) updatePolicy(state *system.State) {
 	p := parsePolicy(name)
 	// Do not evict during an exclusive import: the import could later modify an evicted key and
 	// thereby recreate only part of it.
-	p.evicts = p.evicts && state.Importing() == system.SharedImport
+	p.evicts = p.evicts && state.Importing() == system.SharedImport && !e.held
 	p.rankedSince = e.ticks(e.now())
 	if old := e.policy.Load(); old != nil && old.ranks() {
 		p.rankedSince = old.rankedSince

@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/internal/pipeline"
 	"github.com/raftkv/raftkv/server/internal/shard/home"
+	"github.com/raftkv/raftkv/server/users"
 )
 
 // ifUsers and a JSON array of stamps precede a forwarded change that depends on those users.
@@ -72,12 +73,23 @@ func (sh *Shared) commitChange(ctx context.Context, stamps []system.Stamp, args 
 	if len(stamps) > 0 && system.IsUsersSet(args) {
 		args = slices.Clone(args)
 		args[1] = strconv.AppendUint(nil, current.Rev(), 10)
+		sh.keepTombstones(current, args[2:])
 	}
 	var author *system.Stamp
 	if len(stamps) > 0 {
 		author = &stamps[len(stamps)-1]
 	}
 	return pipeline.SubmitLeased(sh.Replicator, lease.FromContext(ctx), author.Attribute(api.Command{Args: args}))
+}
+
+// keepTombstones turns the deletions among pairs of names and rules into tombstones, if a member's configuration has the
+// user. Without a record, that definition would apply again.
+func (sh *Shared) keepTombstones(current *system.Users, pairs [][]byte) {
+	for i := 0; i < len(pairs) && sh.ConfiguresUser != nil; i += 2 {
+		if old, _ := current.Get(string(pairs[i])); len(pairs[i+1]) == 0 && old.Rules != users.Tombstone && sh.ConfiguresUser(string(pairs[i])) {
+			pairs[i+1] = []byte(users.Tombstone)
+		}
+	}
 }
 
 // awaitCommitTurn acquires the lock sh.committing. It keeps waiting for as long as this node applies log entries.

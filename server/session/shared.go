@@ -10,7 +10,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/conn"
@@ -92,7 +91,9 @@ type Shared struct {
 	Started  time.Time
 	Loader   Loader // nil if the state is restored before clients are served
 
-	// SettingsProposed is set at startup if the node has cluster-wide settings to propose. It is closed soon after the node
+	// ConfiguresUser, if set, reports whether a member's configuration has a user. It is set before any command runs.
+	ConfiguresUser func(name string) bool
+	// SettingsProposed is set at startup if the node has a configuration, whose edits and settings it may have to propose. It is closed soon after the node
 	// has caught up.
 	SettingsProposed atomic.Pointer[chan struct{}]
 
@@ -216,7 +217,6 @@ func (sh *Shared) newHomeLink() *home.Link {
 		Leads:   func() bool { _, self, _ := sh.Replicator.Leader(); return self },
 		Execute: sh.RunForwarded, OnPoll: sh.Auth.RecordContact,
 		Settle: func(ctx context.Context) error { return sh.Auth.Peers.Settle(ctx) },
-		Agreed: func(edits []system.UserChange) []system.UserChange { return sh.Auth.Peers.Agreed(edits) },
 		Submit: func(args [][]byte) ([]byte, error) {
 			defer sh.EnforceUsers()
 			return pipeline.SubmitSystem(sh.Replicator, api.Command{Args: args})

@@ -30,7 +30,7 @@ var declared = []*Setting{
 		Name: "requirepass", Scope: ACL, Type: text, Secret: true,
 		Flag: &Flag{
 			Group: "clients", Placeholder: "PASSWORD", MayBeEmpty: true,
-			Help: "Password for Redis and HTTP clients. Other users of the machine can see flags, so prefer --requirepass-file, the environment or the config file. CONFIG SET requirepass replaces this password permanently for the whole cluster.",
+			Help: "Password for Redis and HTTP clients. Other users of the machine can see flags, so prefer --requirepass-file, the environment or the config file. The later of an edit and CONFIG SET applies to the whole cluster.",
 		},
 	},
 	{
@@ -92,7 +92,7 @@ var declared = []*Setting{
 		field: func(s *Settings) any { return &s.MaxMemory },
 		Flag: &Flag{
 			Group: "clients",
-			Help:  "Memory limit for keys and values; 0 means no limit. Above it, the leader evicts keys or refuses commands that add data, according to --maxmemory-policy. Use the same value on all nodes. CONFIG SET maxmemory overrides it permanently for the whole cluster.",
+			Help:  "Memory limit for keys and values; 0 means no limit. Above it, the leader evicts keys or refuses commands that add data, according to --maxmemory-policy. Use the same value on all nodes. The later of an edit and CONFIG SET applies to the whole cluster.",
 		},
 	},
 	{
@@ -104,7 +104,7 @@ var declared = []*Setting{
 		field: func(s *Settings) any { return &s.Policy },
 		Flag: &Flag{
 			Group: "clients", Type: oneOf(slices.Concat([]string{system.NoEviction}, policies("allkeys-"), policies("volatile-"))...),
-			Help: "Which keys to evict when the data reaches --maxmemory, as in Redis. With noeviction, commands that add data fail instead. Use the same value on all nodes. CONFIG SET overrides it permanently for the whole cluster.",
+			Help: "Which keys to evict when the data reaches --maxmemory, as in Redis. With noeviction, commands that add data fail instead. Use the same value on all nodes. The later of an edit and CONFIG SET applies to the whole cluster.",
 		},
 	},
 	{
@@ -121,7 +121,7 @@ var declared = []*Setting{
 		field: func(s *Settings) any { return &s.Notify },
 		Flag: &Flag{
 			Group: "clients", Placeholder: "LETTERS", MayBeEmpty: true,
-			Help: "Which keyspace notifications to send, in Redis's letters, such as Ex for expired keys. Use the same value on all nodes. CONFIG SET overrides it permanently for the whole cluster.",
+			Help: "Which keyspace notifications to send, in Redis's letters, such as Ex for expired keys. Use the same value on all nodes. The later of an edit and CONFIG SET applies to the whole cluster.",
 		},
 	},
 	{
@@ -171,14 +171,14 @@ var declared = []*Setting{
 		Name: system.CrossSlot,
 		Flag: &Flag{
 			Group: "sharding", Placeholder: "MODE",
-			Help: "Whether one command may use keys of several hash slots. The default is allow. count also allows such commands, and counts them in INFO cluster. refuse rejects them. split is like refuse, but a forwarding port runs commands such as MGET, MSET and DEL once per slot. Sharding needs refuse or split. The flag counts only while the cluster has no value, and a new --group takes the home group's value.",
+			Help: "Whether one command may use keys of several hash slots. The default is allow. count also allows such commands, and counts them in INFO cluster. refuse rejects them. split is like refuse, but a forwarding port runs commands such as MGET, MSET and DEL once per slot. Sharding needs refuse or split. The later of an edit and CONFIG SET applies, and a new --group takes the home group's value.",
 		},
 	},
 	{
 		Name: system.MoveRate,
 		Flag: &Flag{
 			Group: "sharding", Placeholder: "BYTES",
-			Help: "Bytes per second that a group sends when slots move (default: 32mb). 0 pauses moves. The flag counts only while the cluster has no value; afterwards, use CONFIG SET.",
+			Help: "Bytes per second that a group sends when slots move (default: 32mb). 0 pauses moves. The later of an edit and CONFIG SET applies to the whole cluster.",
 		},
 	},
 	{
@@ -256,7 +256,7 @@ var declared = []*Setting{
 		Name: "aclfile", Scope: Startup, Type: path,
 		Flag: &Flag{
 			Group: "clients", Placeholder: "FILE", MayBeEmpty: true,
-			Help: "File of users in Redis's ACL format. Give all nodes the same file, because its users exist only on the nodes that read it, until ACL LOAD or ACL SETUSER stores them in the cluster. ACL SAVE writes the file.",
+			Help: "File of users in Redis's ACL format. Give all nodes the same file. An edit applies to the whole cluster when a node restarts with it, or at ACL LOAD. ACL SAVE writes the file.",
 		},
 	},
 	{

@@ -34,39 +34,20 @@ func (u *Users) Define(user *acl.User, from Source) error {
 		return errors.New("the user is defined twice")
 	}
 	u.defined[name] = u.configuredAccount(user)
-	u.hasDefinitions.Store(true)
 	u.defined[name].defined, u.defined[name].source = true, from
 	u.Table().defaultAccount.Store(nil)
 	return nil
 }
 
-// MarkACLFile records that the node has an ACL file, even if that is empty.
-func (u *Users) MarkACLFile() { u.hasDefinitions.Store(true) }
-
-// HasDefinitions reports whether the node has an ACL file or a user directive.
-func (u *Users) HasDefinitions() bool { return u.hasDefinitions.Load() }
-
-// Own returns a user as the node's configuration defines it, whether or not that applies, or nil.
-func (u *Users) Own(name string) *Account {
-	if name == Default {
-		return u.OwnDefault()
-	}
-	u.cacheMu.Lock()
-	defer u.cacheMu.Unlock()
-	return u.defined[name]
-}
-
-// Configured returns the default user and all other users of the node's configuration.
-func (u *Users) Configured() []system.User {
-	list := []system.User{u.OwnDefault().record}
+// Configured returns the default user and all other users of the node's configuration, whether or not they apply.
+func (u *Users) Configured() map[string]*acl.User {
+	all := map[string]*acl.User{Default: u.OwnDefault().User}
 	u.cacheMu.Lock()
 	defer u.cacheMu.Unlock()
 	for name, a := range u.defined {
-		if name != Default {
-			list = append(list, a.record)
-		}
+		all[name] = a.User
 	}
-	return list
+	return all
 }
 
 // SourceOf returns where the node's configuration defined a user at startup, whether or not that
@@ -141,23 +122,18 @@ func (t *Table) configuredLocked(name string) *Account {
 	case name != Default || a != nil:
 		return a
 	case u.initialDefault == nil:
-		user := u.Commands.DefaultUser()
-		if u.requirePass != nil {
-			user, _ = user.Modify([]string{"resetpass", "#" + u.requirePass.String()}) // these rules are always valid
-		}
-		u.initialDefault = u.configuredAccount(user)
+		u.initialDefault = u.configuredAccount(u.UndefinedDefault())
 	}
 	return u.initialDefault
 }
 
-// warnIfOverriddenLocked warns if a logged user contradicts the node's configuration.
-func (u *Users) warnIfOverriddenLocked(logged *Account) {
-	if a := u.defined[logged.Name]; a != nil && !slices.Equal(logged.Rules(), a.Rules()) {
-		u.warnLocked("configured user is ignored because the cluster already defines it; change it with ACL SETUSER or ACL LOAD", a.Name)
+// UndefinedDefault returns the default user of a configuration that does not define one. It has Options.Password.
+func (u *Users) UndefinedDefault() *acl.User {
+	user := u.Commands.DefaultUser()
+	if u.requirePass != nil {
+		user, _ = user.Modify([]string{"resetpass", "#" + u.requirePass.String()}) // these rules are always valid
 	}
-	if logged.Name == Default && u.requirePass != nil && !slices.Contains(logged.Passwords(), *u.requirePass) {
-		u.warnLocked("--requirepass is ignored because the cluster already defines the default user; change its password with CONFIG SET requirepass or ACL SETUSER default", Default)
-	}
+	return user
 }
 
 // warnLocked logs a message once per user.

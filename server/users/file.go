@@ -75,7 +75,7 @@ func Read(path string, keys *keyring.Keyring) (Stored, error) {
 		return Stored{}, nil
 	}
 	if keyring.IsEncrypted(text) {
-		text, err = decrypt(keys, text)
+		text, err = Decrypt(keys, text)
 	}
 	var base usersJSON
 	if err == nil {
@@ -179,7 +179,7 @@ func (f *file) store(s Stored, final bool) error {
 func (f *file) rewrite(s Stored) error {
 	f.size = 0
 	text := usersJSON{Revision: s.Users.Rev(), OwnDefault: s.OwnDefault}.encode(s.Users.List())
-	text, err := encrypt(f.keys, text)
+	text, err := Encrypt(f.keys, text)
 	if err == nil {
 		err = atomicfile.Write(f.path, text)
 	}
@@ -197,8 +197,8 @@ func (f *file) rewrite(s Stored) error {
 	return err
 }
 
-// encrypt returns text itself if keys is nil.
-func encrypt(keys *keyring.Keyring, text []byte) ([]byte, error) {
+// Encrypt returns the encrypted form of a small file, or text itself if keys is nil.
+func Encrypt(keys *keyring.Keyring, text []byte) ([]byte, error) {
 	if keys == nil {
 		return text, nil
 	}
@@ -212,7 +212,8 @@ func encrypt(keys *keyring.Keyring, text []byte) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-func decrypt(keys *keyring.Keyring, sealed []byte) ([]byte, error) {
+// Decrypt is the inverse of Encrypt with keys.
+func Decrypt(keys *keyring.Keyring, sealed []byte) ([]byte, error) {
 	r, err := keys.Decrypt(bytes.NewReader(sealed))
 	if err != nil {
 		return nil, err

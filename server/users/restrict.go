@@ -55,14 +55,19 @@ func (t *Table) restrict(own *Account) *Account {
 	if login == own.User && user == own.User {
 		return own
 	}
-	user, _ = user.Modify(loginRules(login)) // these rules are always valid
-	a := t.owner.configuredAccount(user)
+	a := t.owner.configuredAccount(WithLogin(user, login))
 	a.defined, a.inherited, a.locked = own.defined, true, own.Open() && r.Login == Disabled
 	return a
 }
 
-// loginRules returns the rules that give another user the same login as u.
-func loginRules(u *acl.User) []string {
+// WithLogin returns u with the passwords and the on or off state of login.
+func WithLogin(u, login *acl.User) *acl.User {
+	u, _ = u.Modify(LoginRules(login)) // these rules are always valid
+	return u
+}
+
+// LoginRules returns the rules that give another user the same login as u.
+func LoginRules(u *acl.User) []string {
 	rules := []string{"resetpass", "off"}
 	if u.On() {
 		rules[1] = "on"

@@ -12,7 +12,7 @@ type Standing uint8
 // The standings. Only a Serving node serves data.
 const (
 	Serving       Standing = iota // the users are the cluster's, although they may be stale
-	Unknown                       // the node has never had its cluster's users
+	Unknown                       // the node has never had its cluster's users, or has yet to commit edits to its configuration
 	Waiting                       // its group has not been added
 	RecoveredHome                 // its group is the home group, and has not been added again
 	Recovered                     // its group is another one, and has not been added again

@@ -3,7 +3,6 @@ package users
 import (
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/fsm/system"
@@ -25,8 +24,8 @@ type Table struct {
 
 	restrictions Restrictions
 
-	findEdits sync.Once
-	edits     []system.UserChange // caches Edits
+	edits   *pendingEdits // nil if there are none
+	editing bool          // see IsEditing
 
 	defaultAccount atomic.Pointer[Account] // caches Default
 }
@@ -55,14 +54,14 @@ func (t *Table) Get(name string) *Account {
 	if name == Default {
 		return t.Default()
 	}
-	return t.load(name)
+	return t.loadEdited(name)
 }
 
 // Default returns the default user, which always exists.
 func (t *Table) Default() *Account {
 	a := t.defaultAccount.Load()
 	if a == nil {
-		a = t.load(Default)
+		a = t.loadEdited(Default)
 		t.defaultAccount.Store(a)
 	}
 	return a
@@ -92,15 +91,8 @@ func (t *Table) load(name string) *Account {
 		}
 		return configured
 	case record.Rules == Tombstone && name != Default:
-		if delete(u.cache, name); configured != nil {
-			u.warnLocked("configured user is ignored because the cluster has deleted it; ACL LOAD creates it again", name)
-		}
+		delete(u.cache, name)
 		return nil
-	case (configured == nil || configured.record.Rules != Unmarked(record.Rules)) && t.follows(record, configured):
-		if configured == nil {
-			return nil
-		}
-		return &Account{User: configured.User, record: record, tag: configured.tag, logged: true, defined: configured.defined}
 	case a == nil || a.record != record || a.defined != configured.Defined():
 		user, err := u.Commands.Load(name, strings.Split(record.Rules, "\n"))
 		if err != nil {
@@ -109,7 +101,6 @@ func (t *Table) load(name string) *Account {
 		a = &Account{User: user, record: record, tag: system.Tag(name), logged: true, defined: configured.Defined()}
 		if u.IsCurrent(t) && t.raw != denyAll {
 			u.cache[name] = a
-			u.warnIfOverriddenLocked(a)
 		}
 	}
 	return a
@@ -119,7 +110,7 @@ func (t *Table) load(name string) *Account {
 func (t *Table) Names() []string {
 	names := []string{Default}
 	for _, user := range slices.Concat(t.raw.List(), t.Unlogged()) {
-		if user.Rules != Tombstone && (!isMarked(user.Rules) || t.Get(user.Name) != nil) {
+		if user.Rules != Tombstone && (t.edits == nil || t.Get(user.Name) != nil) {
 			names = append(names, user.Name)
 		}
 	}
@@ -152,6 +143,9 @@ type Account struct {
 	// inherited marks a default user that Restrictions have changed. If they have disabled it, locked is set too.
 	inherited, locked bool
 }
+
+// Locked reports whether the default user is disabled because the node cannot learn its cluster's password.
+func (a *Account) Locked() bool { return a.locked }
 
 // With returns a copy of the account with different rules.
 func (a *Account) With(user *acl.User) *Account {

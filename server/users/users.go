@@ -11,7 +11,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/keyring"
@@ -35,10 +34,8 @@ type Users struct {
 	requirePass *acl.Hash // --requirepass, or nil
 	logger      *slog.Logger
 
-	wasRestricted  bool                      // see WasRestricted
-	hasDefinitions atomic.Bool               // see HasDefinitions
-	unmarked       atomic.Bool               // the cluster version is too low to mark adopted users
-	upgraded       atomic.Pointer[time.Time] // when that ended, if this process saw it happen
+	wasRestricted bool        // see WasRestricted
+	unmarked      atomic.Bool // the cluster version is too low to mark adopted users
 
 	// table holds the users in effect. As long as this pointer is unchanged, a session's account is still valid,
 	// so commands need no lock. It is written under mu.
@@ -55,6 +52,7 @@ type Users struct {
 	changedNames map[string]bool // see TakeChanged; guarded by mu
 	changedAll   bool            // guarded by mu
 	restrictions Restrictions    // guarded by mu
+	edits        *pendingEdits   // guarded by mu; nil if there are none
 
 	// cacheMu is separate from mu so that the state machine never waits for rules to be parsed.
 	cacheMu        sync.Mutex
@@ -132,7 +130,10 @@ func (u *Users) publishLocked(raw *system.Users) {
 	old, next := u.Table(), &Table{owner: u, raw: raw, standing: u.position.standing(raw.Rev()), group: u.position.group}
 	next.retired, next.restrictions = u.position.membership == api.IsRetired, u.restrictions
 	next.diverged = u.position.divergence != api.NotDiverged
-	moved := old.standing != next.standing || old.diverged != next.diverged || old.group != next.group || old.IsCopy() != next.IsCopy()
+	if next.edits = u.edits; next.edits != nil && next.standing == Serving {
+		next.standing, next.editing = Unknown, true
+	}
+	moved := old.edits != next.edits || old.editing != next.editing || old.standing != next.standing || old.diverged != next.diverged || old.group != next.group || old.IsCopy() != next.IsCopy()
 	if old.raw == raw && !moved && old.restrictions == next.restrictions {
 		return
 	}

@@ -13,7 +13,10 @@ func (u *Users) SetVersion(version uint64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	t := u.Table()
-	u.table.Store(&Table{owner: u, raw: t.raw, standing: t.standing, group: t.group, retired: t.retired})
+	u.table.Store(&Table{
+		owner: u, raw: t.raw, standing: t.standing, group: t.group, retired: t.retired, diverged: t.diverged,
+		restrictions: t.restrictions, edits: t.edits, editing: t.editing,
+	})
 	u.changedAll = true
 	u.notify()
 }

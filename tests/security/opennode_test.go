@@ -108,9 +108,8 @@ func TestPasswordRollsInAndOut(t *testing.T) {
 	}
 	roll(c.Nodes[0], "--requirepass", password)
 	wantClosed(t, c.Nodes[0])
-	awaitAnonymous(t, c.Nodes[2], "GET k", "$1")
-	roll(c.Nodes[1], "--requirepass", password)
 	awaitAnonymous(t, c.Nodes[2], "GET k", "-NOAUTH")
+	roll(c.Nodes[1], "--requirepass", password)
 	roll(c.Nodes[2], "--requirepass", password)
 	for _, n := range c.Nodes[:2] {
 		roll(n)
@@ -151,12 +150,11 @@ func TestEditedACLFileWithGroups(t *testing.T) {
 	restart(home)
 	wantOnlyErrors(t, dialAs(t, home, "", "").last("AUTH gone pw", "AUTH app old", "PING")())
 	for _, n := range []*proc.Node{home, g2} {
-		awaitReply(t, n, "[added app changed default]", "ACL", "USERS")
+		awaitReply(t, n, "[added app default]", "ACL", "USERS")
 		awaitAnonymous(t, n, "AUTH app new", "+OK")
 		wantOnlyErrors(t, dialAs(t, n, "", "").last("AUTH gone pw", "AUTH app old", "PING")())
 	}
 	home.AwaitLog(t, "user=gone", "deleted=true")
-	home.AwaitLog(t, "user=changed", "ACL DELUSER")
 	home.AwaitLog(t, "user=default", "keeps the password")
 
 	s.Admin("RAFT.GROUP", "REMOVE", "g2")

@@ -1,16 +1,21 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/raftkv/raftkv/cluster"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/cmd/internal/redisconf"
@@ -44,7 +49,8 @@ func runConfig(args []string, env environment) error {
 	if err := new(certStores).open(cfg, slog.New(slog.DiscardHandler)); err != nil {
 		return err
 	}
-	if _, err := cfg.LoadKeys(); err != nil {
+	keys, err := cfg.LoadKeys()
+	if err != nil {
 		return err
 	}
 	for _, warning := range cfg.Warnings {
@@ -55,7 +61,50 @@ func runConfig(args []string, env environment) error {
 	for _, e := range all {
 		fmt.Fprintf(table, "%s\t%s\t%s\n", e.Name, cell(e.Value), cell(e.Source))
 	}
+	if err := table.Flush(); err != nil {
+		return err
+	}
+	return printInForce(cfg, keys, env)
+}
+
+// printInForce prints the cluster-wide values that the node has last seen, if it has ever run.
+func printInForce(cfg *config.Config, keys *keyring.Keyring, env environment) error {
+	trial := server.New(server.Options{RequirePass: string(cfg.RequirePass), Logger: slog.New(slog.DiscardHandler)}, nil, fsm.New())
+	if err := trial.Configure(startupOf(cfg)); err != nil {
+		return err
+	}
+	list, err := trial.PreviewEdits(directoryOf(cfg, keys))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		fmt.Fprintln(env.stderr, "warning: cannot show the values in force: "+client.Printable(err.Error()))
+	}
+	if len(list) == 0 {
+		return nil
+	}
+	table := tabwriter.NewWriter(env.stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "\nCLUSTER SETTING\tIN FORCE\tFROM")
+	for _, s := range list {
+		switch {
+		case s.Pending:
+			s.Reason += "; edited, so the next start changes it"
+		case s.Overridden:
+			s.Reason += "; the configured value is older"
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\n", cell(s.Name), client.Printable(s.InForce), client.Printable(s.Reason))
+		if len(s.DiffersOn) > 0 && !s.Pending {
+			fmt.Fprintln(env.stderr, client.Printable(fmt.Sprintf("warning: %s is configured differently on %s", s.Name, strings.Join(s.DiffersOn, ", "))))
+		}
+	}
 	return table.Flush()
+}
+
+// directoryOf describes the data directory of a node that has not started yet.
+func directoryOf(cfg *config.Config, keys *keyring.Keyring) server.Directory {
+	dir := absPath(cfg.DataDir)
+	id, err := datadir.ReadIdentity(filepath.Join(dir, datadir.IdentityFile)) // opening the directory reports any damage
+	return server.Directory{
+		File: filepath.Join(dir, datadir.ConfigFile), Keys: keys,
+		Initialized: err == nil && id.State != datadir.Uninitialized, Joiner: id.State == datadir.Joiner,
+	}
 }
 
 // cell quotes text if it is empty or would not be shown faithfully.

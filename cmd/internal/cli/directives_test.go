@@ -20,7 +20,7 @@ func TestOverriddenSettingsAreReported(t *testing.T) {
 	t.Parallel()
 	dir := dirWith(t, map[string]string{"redis.conf": "requirepass configured\nmaxmemory-policy allkeys-lru\nnotify-keyspace-events \"\"\n" +
 		"hash-max-ziplist-entries 256\nmaxmemory-samples 7\nset-max-intset-entries 9\nactivedefrag yes\nio-threads 4\ntcp-backlog 511\n"})
-	p, addr := startConf(t, dir)
+	p, addr := startConf(t, dir, "--maxmemory", "1gb")
 	c := dialNode(t, "redis://:configured@"+addr)
 	pollUntil(t, "the configuration is applied", func() bool { return strings.HasSuffix(c.reply("CONFIG GET set-max-intset-entries"), " 9") })
 	c.expect("CONFIG SET maxmemory 20mb maxmemory-policy noeviction notify-keyspace-events KA hash-max-listpack-entries 512 "+
@@ -31,7 +31,7 @@ func TestOverriddenSettingsAreReported(t *testing.T) {
 	p.waitFor(`setting=maxmemory configured=1073741824 cluster=20971520 source="command line" apply="CONFIG SET maxmemory 1073741824"`)
 	p.waitFor(`setting=maxmemory-policy configured=allkeys-lru cluster=noeviction source="redis.conf, line 2"`)
 	p.waitFor(`setting=notify-keyspace-events`)
-	p.waitFor(`--requirepass is ignored`)
+	p.waitFor(`setting=requirepass`)
 	c = dialNode(t, "redis://:changed@"+addr)
 	c.expect("CONFIG GET maxmemory", "20971520", "CONFIG GET hash-max-listpack-entries", "512")
 	code, out, msg := inProcess(nil, "status", "--node", "redis://:changed@"+addr)

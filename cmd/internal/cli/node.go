@@ -172,6 +172,7 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent, logF
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
 	for again, last := true, (restart{}); again; last, again = errors.AsType[restart](err) {
+		last.happened = err != nil
 		p := &process{
 			cfg: cfg, log: log, settings: values, machine: fsm.New(), metrics: metrics.New(), restarted: last,
 			failed: make(chan error, 1), stop: make(chan struct{}), latency: latency.NewMonitor(&values.LatencyThreshold), parent: parent,
@@ -270,6 +271,8 @@ func (p *process) start(ctx context.Context) (err error) {
 		p.node.SetRebuilding(p.server.Rebuilding)
 		startup := startupOf(p.cfg)
 		startup.Reported = p.reportedSettings(startup.Reported)
+		startup.Directory = directoryOf(p.cfg, p.keys)
+		startup.Directory.Reopened = p.restarted.happened
 		if err = p.server.Configure(startup); err == nil {
 			p.node.SetRequiresLogin(p.server.RequiresLogin())
 			err = p.startAndServe()

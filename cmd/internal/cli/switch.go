@@ -19,7 +19,8 @@ const switchDrainTimeout = 200 * time.Millisecond
 
 // restart is the result of a node that has stopped to move to another cluster, and must be started again.
 type restart struct {
-	failure string // why the node is still in its old cluster, or ""
+	happened bool   // unset at the first start
+	failure  string // why the node is still in its old cluster, or ""
 	// inherited keeps a promoted node closed, although the members that it had its password from are gone.
 	inherited users.Restrictions
 }

@@ -19,8 +19,9 @@ type Effective struct {
 
 const showDescription = `Checks a node's configuration without starting the node, and prints each
 effective setting with its source. It takes the same arguments and environment
-as a node, including a redis.conf. It hides secrets, and does not know the
-values that CONFIG SET has stored in the cluster. See raftkv help configuration.
+as a node, including a redis.conf. It hides secrets. If the node has run before,
+a second table shows which cluster-wide values are in force and why, as the node
+last saw them. See raftkv help configuration.
 
 Exit status: 0 if the configuration is valid, 1 if a file that it names is
 unusable, 2 for a usage error.`

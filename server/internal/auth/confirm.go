@@ -87,6 +87,9 @@ func (au *Authority) confirm(ctx, barrier context.Context) error {
 		}
 		return err
 	}
+	edits, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	au.Users.AwaitEdits(edits)
 	t := au.Users.Table()
 	if t.Group() != "" && (t.Standing() == users.Serving || t.Standing() == users.Unknown) {
 		if err := au.askHome(ctx); err != nil {

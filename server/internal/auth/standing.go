@@ -54,6 +54,8 @@ func CheckStanding(t *users.Table, decl *spec.Command, args [][]byte) error {
 		allowed = slices.Contains(setupCommands, decl.FullName())
 	case users.Recovered:
 		allowed = slices.Contains(promotionCommands, decl.FullName())
+	case users.Unknown: // a learner cannot commit its edits once the voters are lost
+		allowed = t.IsEditing() && (slices.Contains(promotionCommands, decl.FullName()) || decl.FullName() == "raft.promote|groups")
 	case users.Forked:
 		allowed = decl.Name == "SHUTDOWN"
 	case users.Retired: // it has no slots, so it redirects every key
@@ -106,6 +108,9 @@ func StandingError(t *users.Table) error {
 	case users.Forked:
 		return api.ErrForked
 	case users.Unknown:
+		if t.IsEditing() {
+			return &api.SlotDownError{Reason: "This node's configuration was edited; it is waiting for the cluster to commit the change"}
+		}
 		return &api.SlotDownError{Reason: "This node lacks its cluster's users; it is waiting to join or to catch up"}
 	case users.Waiting:
 		reason = "has not been added to the cluster yet; it is waiting for RAFT.GROUP ADD"

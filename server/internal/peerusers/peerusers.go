@@ -1,4 +1,4 @@
-// Package peerusers compares the users that the members' configurations define, which are not in the log. It
+// Package peerusers compares the default user that the members' configurations define, while it is not in the log. It
 // restricts the default user of a node that is more open than its cluster. It knows nothing of sessions or groups.
 // See "A node that is more open than its cluster" in server/internal/acl/DESIGN.md.
 package peerusers
@@ -49,7 +49,7 @@ type Config struct {
 	Inherited users.Restrictions
 }
 
-// Peers tracks the other members' configured users. A configuration is fixed for the life of a process, so two
+// Peers tracks the other members' default users. A configuration is fixed for the life of a process, so two
 // processes exchange their reports once, and again only if a policy changes. Peers is safe for concurrent use. A nil
 // *Peers is a node without a cluster.
 type Peers struct {
@@ -161,28 +161,8 @@ func (p *Peers) Reset() {
 	p.policy, p.peers, p.settled = policy{}, make(map[string]*peer), false
 }
 
-// Agreed returns the changes for which every voter's configuration defines the user as this node's does.
-func (p *Peers) Agreed(changes []system.UserChange) []system.UserChange {
-	if p == nil || len(changes) == 0 {
-		return changes
-	}
-	p.lock()
-	defer p.mu.Unlock()
-	own, members := p.own(), p.membersLocked()
-	return slices.DeleteFunc(changes, func(c system.UserChange) bool {
-		tag := system.Tag(c.Name)
-		return slices.ContainsFunc(members, func(m member) bool {
-			r := m.report
-			return m.voter && (r == nil || r.older || r.Users[tag] != own.Users[tag] || c.Rules == "" && !r.HasDefinitions)
-		})
-	})
-}
-
 func (p *Peers) describe() report {
-	r := report{Node: p.cfg.NodeID, Users: make(map[uint64]uint64), HasDefinitions: p.cfg.Users.HasDefinitions()}
-	for _, u := range p.cfg.Users.Configured() {
-		r.Users[system.Tag(u.Name)] = system.Tag(u.Rules)
-	}
+	r := report{Node: p.cfg.NodeID}
 	own := p.cfg.Users.OwnDefault()
 	rules := strings.Join(own.At(0).Stored(), "\n") // the peer may run an older binary
 	if !own.Open() {

@@ -17,12 +17,9 @@ const (
 type report struct {
 	Node string
 	// Own holds the stored rules of the node's own default user, for each aspect in which that user is restricted.
-	Own [aspects]string
-	// Users maps the tag of each configured user's name to a digest of its rules. HasDefinitions is as in package users.
-	Users          map[uint64]uint64
-	HasDefinitions bool
-	Policy         policy
-	older          bool // the node runs an older binary, so only Own[login] is known
+	Own    [aspects]string
+	Policy policy
+	older  bool // the node runs an older binary, so only Own[login] is known
 }
 
 // A policy is a node's view of what the cluster requires of the default user.

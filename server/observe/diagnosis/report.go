@@ -148,6 +148,8 @@ type Node struct {
 	// Access is nil if the node serves no data, or runs an older binary.
 	Access *Access `json:"access,omitempty"`
 
+	// Settings describes the cluster-wide settings and users that are configured or stored.
+	Settings []Setting `json:"settings,omitempty"`
 	// Overrides lists the node's configured values that the cluster overrides, and Ignored the Redis
 	// settings that were changed but have no effect.
 	Overrides []Override `json:"overridden_settings,omitempty"`
@@ -302,6 +304,8 @@ const (
 	AuditLogLoss Code = "audit-log"
 
 	SettingOverridden Code = "setting-overridden"
+	SettingPending    Code = "setting-pending"
+	SettingsDiffer    Code = "settings-differ"
 	SettingIgnored    Code = "setting-ignored"
 
 	GroupUnreachable Code = "group-unreachable"
@@ -331,7 +335,7 @@ const (
 
 // Codes lists every code.
 var Codes = []Code{
-	LoadedScripts, UsersDiffer, UsersStale, SettingOverridden, SettingIgnored, PartlyEncrypted, AuditLogLoss, SearchIndex,
+	LoadedScripts, UsersDiffer, UsersStale, SettingOverridden, SettingPending, SettingsDiffer, SettingIgnored, PartlyEncrypted, AuditLogLoss, SearchIndex,
 	NoQuorum, NoLeader, NodeDown, NodeRemoved, Partition, Diverged, Lagging, SlowEntry, DiskHung, DiskSlow, DiskFull,
 	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ArchiveGap, ImportOpen, MixedVersion, FewVoters,
 	ScriptSeesOneGroup,

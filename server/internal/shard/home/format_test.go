@@ -8,7 +8,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/replycache"
-	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/users"
 )
 
@@ -32,7 +31,6 @@ func TestWireFormat(t *testing.T) {
 	ctx, g := t.Context(), &recordingGroups{fakeGroups: fakeGroups{handlers: map[string]api.GroupHandler{}}}
 	l := New(Config{
 		Groups: g, Replica: g, Machine: enrolledMachine(), Users: users.New(users.Options{Logger: slog.New(slog.DiscardHandler)}),
-		Agreed:  func(edits []system.UserChange) []system.UserChange { return edits },
 		Settle:  func(context.Context) error { return nil },
 		Leads:   func() bool { return true },
 		Submit:  func([][]byte) ([]byte, error) { return []byte("+OK\r\n"), nil },

@@ -18,7 +18,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/shard/global"
-	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/users"
 )
@@ -69,10 +68,8 @@ type Config struct {
 	Submit  func(args [][]byte) ([]byte, error)
 	// OnPoll is called after each poll of the home group. Only the leaders of the other groups poll.
 	OnPoll func(began time.Time, err error)
-	// Settle waits until the node knows what the other members' configurations require of the default user. Agreed
-	// returns the edits that the configurations of all voters have.
+	// Settle waits until the node knows what the other members' configurations require of the default user.
 	Settle func(context.Context) error
-	Agreed func(edits []system.UserChange) []system.UserChange
 }
 
 // Link is a node's access to the home group, which may be its own. It is safe for concurrent use.

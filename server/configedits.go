@@ -1,0 +1,127 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/server/commands"
+	"github.com/raftkv/raftkv/server/internal/acl"
+	"github.com/raftkv/raftkv/server/internal/configedit"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/server/users"
+)
+
+// Directory describes the node's data directory at the start.
+type Directory = configedit.Directory
+
+// topicACLFileSynced carries the fingerprint of an ACL file that ACL LOAD or ACL SAVE has made equal to the cluster's users.
+var topicACLFileSynced = api.NewTopic[string, api.Empty]("acl-file-synced", api.JSON{})
+
+// trackEdits starts to compare the node's configuration with its record in st.Directory.
+func (s *Server) trackEdits(st Startup) {
+	sh := s.shared
+	s.startup, s.configuration = st, s.configurationOf(st)
+	s.edits.Store(configedit.New(configedit.Config{
+		NodeID: sh.NodeID, Machine: sh.Machine, Users: sh.Users, Log: sh.Log, Format: formatValue,
+		AwaitCopy: sh.Home.AwaitCopy, HoldEviction: sh.Evictor.Hold,
+		Barrier: func(ctx context.Context) error {
+			_, err := sh.Replicator.FollowerBarrier(ctx)
+			return err
+		},
+		CommitCommon: func(ctx context.Context, c api.Command) ([]byte, error) { return sh.CommitCommon(ctx, c) },
+		CommitLocal: func(ctx context.Context, c api.Command) ([]byte, error) {
+			return sh.Replicator.Forward(ctx, api.Caller{Proto: 2}, c.Args)
+		},
+	}, st.Directory, s.configuration))
+	sh.ConfiguresUser = s.edits.Load().ConfiguresUser
+	api.Handle(sh.Queries, topicACLFileSynced, func(ctx context.Context, fingerprint string) (api.Empty, error) {
+		if list, err := s.readConfiguredUsers(); err == nil && configedit.Fingerprint(list) == fingerprint {
+			s.edits.Load().AcceptUsers(ctx, list)
+		}
+		return api.Empty{}, nil
+	})
+}
+
+// configurationOf returns the cluster-wide part of st, whose users must have been defined.
+func (s *Server) configurationOf(st Startup) *configedit.Configuration {
+	u := s.shared.Users
+	c := &configedit.Configuration{
+		Settings: make(map[string]configedit.Setting), Users: u.Configured(),
+		DefinesDefault: u.OwnDefault().Defined(), HasACLFile: st.ACLFile != "",
+	}
+	for _, d := range slices.Concat(st.Settings, st.Fallbacks) {
+		if v, ok := commands.ClusterValue(d.Name, strings.Join(d.Args, " ")); ok {
+			c.Settings[v.Name] = configedit.Setting{Value: v, Source: d.Source}
+		}
+	}
+	return c
+}
+
+func formatValue(v system.Value) string { return cmp.Or(commands.ClusterText(v), `""`) }
+
+// PreviewEdits returns the values that were in force when the node in dir last ran, and marks the ones that its next
+// start changes. It must follow Configure.
+func (s *Server) PreviewEdits(dir Directory) ([]diagnosis.Setting, error) {
+	return configedit.Preview(dir, s.configuration, formatValue)
+}
+
+// aclFileSynced runs after ACL LOAD or ACL SAVE. Every member that has the same file as this node records it, so that
+// its next start does not undo the commands until then.
+func (s *Server) aclFileSynced(ctx context.Context) {
+	const timeout = 2 * time.Second
+	if list, err := s.readConfiguredUsers(); err == nil {
+		s.edits.Load().AcceptUsers(ctx, list)
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		_, _ = api.AskResponsive(ctx, s.shared.Queries, topicACLFileSynced, configedit.Fingerprint(list)) // any other member sees an edit
+	}
+}
+
+// readConfiguredUsers returns the users that the node would have if it restarted with its ACL file as it is now.
+func (s *Server) readConfiguredUsers() (map[string]*acl.User, error) {
+	u, list := s.shared.Users, maps.Clone(s.configuration.Users)
+	if s.startup.ACLFile == "" {
+		return list, nil
+	}
+	lines, err := s.startup.ReadACLFile()
+	if err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(list, func(name string, _ *acl.User) bool { return u.SourceOf(name) == users.ACLFile })
+	if list[users.Default] == nil {
+		list[users.Default] = u.UndefinedDefault()
+	}
+	for _, d := range lines {
+		if list[d.Name], err = s.parseUser(d); err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+// logOverrides warns of each configured value that is not in force.
+func (s *Server) logOverrides(edits *configedit.Tracker) {
+	if !s.shared.Home.AwaitCopy(s.shared.Stopping) {
+		return
+	}
+	for _, o := range diagnosis.OverridesOf(edits.Describe()) {
+		s.shared.Log.Warn("configured value is not in force, because the cluster's value is later",
+			"setting", o.Name, "configured", cmp.Or(o.Configured, "(hidden)"), "cluster", cmp.Or(o.InForce, "(hidden)"),
+			"source", o.Source, "apply", o.Command(), "from", o.Reason)
+	}
+}
+
+// describeSettings reports the values in force, and the parts of the node's configuration that have no effect.
+func (s *Server) describeSettings(n *diagnosis.Node) {
+	n.Ignored = s.shared.Settings.Ignored()
+	if edits := s.edits.Load(); edits != nil {
+		n.Settings, n.Ignored = edits.Describe(), append(n.Ignored, s.startup.Ignored...)
+		n.Overrides = diagnosis.OverridesOf(n.Settings)
+	}
+}

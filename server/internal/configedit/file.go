@@ -1,0 +1,90 @@
+package configedit
+
+import (
+	"encoding/json"
+	"os"
+
+	"github.com/raftkv/raftkv/cluster/keyring"
+	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/server/users"
+)
+
+// Directory describes the node's data directory at the start.
+type Directory struct {
+	File string           // the path of the node's record; empty disables it
+	Keys *keyring.Keyring // nil for plaintext
+	// Initialized is set if the directory belongs to a cluster, and Joiner if the node did not bootstrap that cluster.
+	Initialized, Joiner bool
+	// Reopened is set if the process has run a server before, and has not read its configuration again.
+	Reopened bool
+}
+
+// localRecord is the node's own record of its configuration. It is stored as JSON, so field names are part of the
+// format. Its digests derive from passwords, so it is encrypted like the users.
+type localRecord struct {
+	Items      items // as of the last start, ACL LOAD or ACL SAVE
+	HasACLFile bool  `json:",omitempty"`
+	// Pending holds the edits that are not committed yet.
+	Pending map[string]edit `json:",omitempty"`
+	// Unknown is set until the node has made up for a start at which it had data but no record.
+	Unknown bool `json:",omitempty"`
+	// Member is set once the node has caught up with a cluster.
+	Member bool `json:",omitempty"`
+	// InForce is the last result of Tracker.Describe, for raftkv config.
+	InForce []diagnosis.Setting `json:",omitempty"`
+}
+
+// edit is a pending change of an item.
+type edit struct {
+	// Confirmed is set once the cluster's record has shown that the edit is real. That record is replaced next.
+	Confirmed bool `json:",omitempty"`
+	// FileDropped is set if the item was removed together with the whole ACL file.
+	FileDropped bool `json:",omitempty"`
+}
+
+// read returns the stored record, or nil and the reason.
+func (d Directory) read() (*localRecord, error) {
+	text, err := os.ReadFile(d.File)
+	if keyring.IsEncrypted(text) {
+		text, err = users.Decrypt(d.Keys, text)
+	}
+	r := new(localRecord)
+	if err == nil {
+		err = json.Unmarshal(text, r)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+func (d Directory) write(text []byte) error {
+	text, err := users.Encrypt(d.Keys, text)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(d.File, text)
+}
+
+// atStart returns the record of a node that starts with c. last is its record until now, or nil.
+func (d Directory) atStart(last *localRecord, c *Configuration) localRecord {
+	r := localRecord{Items: c.items(), HasACLFile: c.HasACLFile, Pending: make(map[string]edit)}
+	switch {
+	case !d.Initialized, last != nil && d.Joiner && !last.Member && !last.Unknown: // a new node edits nothing
+		return r
+	case last == nil:
+		r.Unknown = true
+		return r
+	case d.Reopened:
+		r.Items = last.Items
+	}
+	r.Unknown, r.Member, r.InForce = last.Unknown, last.Member, last.InForce
+	for item, e := range last.Pending {
+		r.Pending[item] = e
+	}
+	for _, item := range changed(last.Items, r.Items) {
+		r.Pending[item] = edit{Confirmed: last.Pending[item].Confirmed, FileDropped: last.HasACLFile && !c.HasACLFile}
+	}
+	return r
+}

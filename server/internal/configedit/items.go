@@ -1,0 +1,115 @@
+package configedit
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/server/internal/acl"
+	"github.com/raftkv/raftkv/server/users"
+)
+
+// An item is the unit of an edit: a setting, a user, or one of the default user's two parts. The parts are separate so
+// that a new password does not undo a restriction. The names and digests of items are stored, so they must not change.
+const (
+	passwordItem    = "password"
+	permissionsItem = "permissions"
+	settingPrefix   = "setting "
+	userPrefix      = "user "
+)
+
+// Configuration is what a node's flags and files say about the cluster's settings and users.
+type Configuration struct {
+	Settings map[string]Setting
+	// Users always has the default user. DefinesDefault is set if an ACL file or a directive defines that user.
+	Users          map[string]*acl.User
+	DefinesDefault bool
+	HasACLFile     bool
+}
+
+// Setting is a configured value, and where it was given.
+type Setting struct {
+	system.Value
+	Source string
+}
+
+// items maps the name of an item to the digest of its value. An item without a value is absent.
+type items map[string]string
+
+func (c *Configuration) items() items {
+	all := userItems(c.Users)
+	for name, s := range c.Settings {
+		all[settingPrefix+name] = digest(s.Word())
+	}
+	return all
+}
+
+func userItems(list map[string]*acl.User) items {
+	all := make(items)
+	for name, u := range list {
+		for _, item := range itemsOf(name) {
+			if d := userDigest(item, u); d != "" {
+				all[item] = d
+			}
+		}
+	}
+	return all
+}
+
+// itemsOf returns the items that make up a user.
+func itemsOf(user string) []string {
+	if user == users.Default {
+		return []string{passwordItem, permissionsItem}
+	}
+	return []string{userPrefix + strconv.QuoteToASCII(user)}
+}
+
+// userOf is the inverse of itemsOf. ok is false for a setting.
+func userOf(item string) (name string, ok bool) {
+	if item == passwordItem || item == permissionsItem {
+		return users.Default, true
+	}
+	name, err := strconv.Unquote(strings.TrimPrefix(item, userPrefix))
+	return name, err == nil
+}
+
+// userDigest returns the digest of one item of u, or "" if u is nil or that part of the default user restricts nothing.
+func userDigest(item string, u *acl.User) string {
+	if u == nil || item == passwordItem && u.Open() || item == permissionsItem && u.All() {
+		return ""
+	}
+	var words []string
+	if item != permissionsItem {
+		words = users.LoginRules(u)
+		slices.Sort(words) // the order of passwords means nothing
+	}
+	if item != passwordItem {
+		bare, _ := u.Modify([]string{"resetpass", "off"}) // these rules are always valid
+		words = append(words, bare.Rules()...)
+	}
+	return digest(strings.Join(words, "\n"))
+}
+
+func digest(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:16])
+}
+
+// changed returns the sorted names of the items that differ between a and b.
+func changed(a, b items) (names []string) {
+	for item, d := range a {
+		if b[item] != d {
+			names = append(names, item)
+		}
+	}
+	for item := range b {
+		if a[item] == "" {
+			names = append(names, item)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
