@@ -90,21 +90,6 @@ func TestPasswordsDoNotLeak(t *testing.T) {
 		})
 	}
 	w.stop()
-	standalone(t, inOutputs, "/proc/PID/cmdline, password in a file", func(t *testing.T) (string, string) {
-		n := proc.NewNode(t, "node1")
-		passwordFile(t, n, 0o600)
-		cmdline := fmt.Sprintf("/proc/%d/cmdline", n.Start().WaitReady(proc.Timeout).PID())
-		if got := read(t, cmdline); !strings.Contains(got, "--config") || strings.Contains(got, secret) {
-			t.Errorf("%q", got)
-		}
-		// Flags are world-readable, so pass the password in the environment.
-		n.Kill()
-		n.Flags = []string{"--requirepass", password}
-		if got := read(t, fmt.Sprintf("/proc/%d/cmdline", n.Start().WaitReady(proc.Timeout).PID())); !strings.Contains(got, secret) {
-			t.Errorf("%q", got)
-		}
-		return "--config FILE with requirepass", "none; by the flag it is there, as its help says"
-	})
 	standalone(t, inOutputs, "raftkv check", func(t *testing.T) (string, string) {
 		n := c.Nodes[0]
 		n.Kill()

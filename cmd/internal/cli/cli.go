@@ -54,15 +54,15 @@ type environment struct {
 	memory         *toolMemory // set by dispatch, except for a node
 }
 
-// Main runs the command given by os.Args and exits.
+// Main runs the command given by os.Args and exits. It first removes the secrets from what ps shows.
 func Main() {
 	if rediscli.IsClientName(os.Args[0]) {
-		os.Exit(runRedisCLI())
+		os.Exit(runRedisCLI(service.HideArgs(redactAll)))
 	}
 	if filepath.Base(os.Args[0]) == initName && len(os.Args) > 1 {
-		os.Exit(runInit())
+		os.Exit(runInit(service.HideArgs(redactAll)))
 	}
-	os.Exit(run(os.Args[1:], environment{environ: os.Environ(), stdout: os.Stdout, stderr: os.Stderr}))
+	os.Exit(run(service.HideArgs(redactArgs), environment{environ: os.Environ(), stdout: os.Stdout, stderr: os.Stderr}))
 }
 
 // run executes the command line and returns the exit code.
@@ -98,7 +98,7 @@ func run(args []string, env environment) int {
 type subcommand struct {
 	name  string
 	run   func(args []string, env environment) error
-	flags any // the struct that declares the flags, for shell completion
+	flags any // the struct that declares the flags, for shell completion and redactArgs
 }
 
 // start runs the subcommand within the memory that is free.

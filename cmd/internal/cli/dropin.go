@@ -19,9 +19,9 @@ import (
 const redisUser = 999
 
 // runRedisCLI runs the built-in client and returns its exit code.
-func runRedisCLI() int {
+func runRedisCLI(args []string) int {
 	return rediscli.Run(rediscli.Process{
-		Args: os.Args[1:], Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
+		Args: args, Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
 		InputIsTerminal: progress.IsTerminal(os.Stdin), OutputIsTerminal: progress.IsTerminal(os.Stdout), Version: commands.RedisVersion,
 	})
 }
@@ -30,8 +30,8 @@ func runRedisCLI() int {
 const initName = "raftkv-init"
 
 // runInit runs a container's command and returns the container's exit code.
-func runInit() int {
-	status, err := service.Init{Servers: []string{"redis-server", "valkey-server", "raftkv"}}.Run(os.Args[1:])
+func runInit(args []string) int {
+	status, err := service.Init{Servers: []string{"redis-server", "valkey-server", "raftkv"}}.Run(args)
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", initName, err)
 		return exitError

@@ -6,7 +6,7 @@ type TLS struct {
 	TLSPaths
 	TLSAuthClients string `setting:"tls-auth-clients"`
 	InsecureRaft   string `group:"tls" enum:"yes,no" default:"no" help:"With yes, allow a non-loopback --raft-addr without TLS. Anyone who can reach the Raft port can then join the cluster."`
-	JoinToken      Secret `group:"tls" placeholder:"TOKEN" help:"Single-use token for --join, created by RAFT.TOKEN CREATE on a member. Prefer --join-token-file, the environment or the config file: flags are visible to other local users."`
+	JoinToken      Secret `group:"tls" placeholder:"TOKEN" help:"Single-use token for --join, created by RAFT.TOKEN CREATE on a member. Prefer --join-token-file, the environment or the config file: other local users can see a flag for a moment when the node starts."`
 }
 
 // TLSPaths holds the settings that name certificate and key files.

@@ -1,6 +1,6 @@
 // Package service provides what a traditional Unix service does for itself: moving to the
-// background, giving up root, a PID file, a log that survives rotation and never blocks, a Unix
-// domain socket, and a container's first process. It knows nothing about nodes.
+// background, giving up root, hiding secrets from ps, a PID file, a log that survives rotation and
+// never blocks, a Unix domain socket, and a container's first process. It knows nothing about nodes.
 package service
 
 import (
@@ -26,7 +26,7 @@ const maxReport = 64 << 10
 
 // Detach runs this binary again in a new session, without a terminal, and passes state to Attach
 // there. It returns once the child has started or failed. The child cannot simply parse its
-// arguments again, because they may name pipes that have been read.
+// arguments again, because HideArgs has removed their secrets, and they may name pipes that have been read.
 func Detach(state any) error {
 	var encoded bytes.Buffer
 	if err := gob.NewEncoder(&encoded).Encode(state); err != nil {
