@@ -123,7 +123,7 @@ func TestChart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			e, chart := newEngine(t), render(t, values+",safeToStopWaitSeconds=1,metrics.serviceMonitor.enabled=true")
+			e, chart := newEngine(t), render(t, values+",safeToStopWaitSeconds=1,"+withMonitor)
 			set := chart.statefulSet(t)
 			login := []string{"-a", "secret"}
 			if name == "TLS" {
@@ -153,6 +153,7 @@ func TestChart(t *testing.T) {
 				e.awaitProbe(ready, pods...)
 			}
 			startAll()
+			ask(pods[0], "OK", addScraper...)
 			wantIn(t, e.scrape(chart, pods[0]), `raftkv_info{`, `node_id="kv-0"`)
 			for i, pod := range pods { // a rolling restart
 				preStop := spec.Lifecycle.PreStop.Exec.Command

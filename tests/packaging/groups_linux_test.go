@@ -48,7 +48,7 @@ func at[T any](t *testing.T, object, path string) (value T) {
 
 func TestChartGroupSelectors(t *testing.T) {
 	t.Parallel()
-	const values = "settings.cross-slot=refuse,metrics.serviceMonitor.enabled=true"
+	const values = "settings.cross-slot=refuse," + withMonitor
 	chart, names := render(t, values+",groups=3"), []string{"kv", "kv-g2", "kv-g3"}
 	for name, want := range render(t, values+",settings.follower-mode=redirect") {
 		if name != "NetworkPolicy/kv" && name != "ServiceMonitor/kv" && strings.TrimSpace(chart[name]) != strings.TrimSpace(want) {
@@ -100,7 +100,7 @@ func TestChartRefusesGroups(t *testing.T) {
 // A release with TLS is upgraded from one group to two, and its plain clients keep their keys.
 func TestChartGrows(t *testing.T) {
 	t.Parallel()
-	const values = "tls.secretName=kv,tls.certKey=$(POD_NAME).crt,tls.keyKey=$(POD_NAME).key,metrics.serviceMonitor.enabled=true"
+	const values = "tls.secretName=kv,tls.certKey=$(POD_NAME).crt,tls.keyKey=$(POD_NAME).key," + withMonitor
 	e, before, chart := newEngine(t), render(t, values).statefulSet(t), render(t, values+",groups=2,settings.cross-slot=refuse,clients=plain")
 	dir := filepath.Join(e.root, "tls")
 	output(t, exec.Command(released(t, "raftkv_*_linux_ARCH"), "certs", "--dir", dir, "--node-id", "kv-0,kv-1,kv-2,kv-g2-0,kv-g2-1,kv-g2-2", "--client", "app",
@@ -122,6 +122,7 @@ func TestChartGrows(t *testing.T) {
 		e.run(old[i])
 		e.awaitProbe(ready, old[i])
 	}
+	e.wantReply("OK", slices.Concat(login, []string{"-h", old[0].ip}, addScraper)...)
 	for _, want := range []string{`raftkv_group_slots{raftkv_group="g2"} 8192`, `raftkv_keys{db="0",raftkv_group="g2"} 1`} {
 		proc.Eventually(t, 2*proc.Timeout, "the slots move", func() error {
 			if !strings.Contains(e.scrape(chart, added[0]), want) {

@@ -37,6 +37,11 @@ func (m manifests) endpoint(t *testing.T) endpoint {
 	return monitor.Spec.Endpoints[0]
 }
 
+// withMonitor holds the values that enable the ServiceMonitor, and addScraper creates the user in its secret.
+const withMonitor = "metrics.serviceMonitor.enabled=true,metrics.serviceMonitor.secretName=scraper"
+
+var addScraper = []string{"ACL", "SETUSER", "prometheus", "on", ">scrape", "+info"}
+
 // scrape fetches a pod's metrics as the ServiceMonitor prescribes.
 func (e *engine) scrape(chart manifests, pod *container) string {
 	t, ep := e.t, chart.endpoint(e.t)
@@ -47,17 +52,13 @@ func (e *engine) scrape(chart manifests, pod *container) string {
 	var service struct{ Spec struct{ Ports []port } }
 	chart.decode(t, "Service/kv-nodes", &service)
 	i := slices.IndexFunc(service.Spec.Ports, func(p port) bool { return p.Name == ep.Port })
-	if i < 0 || ep.BasicAuth.Password != (secretKey{"raftkv-password", "password"}) {
+	if i < 0 || ep.BasicAuth.Password != (secretKey{"scraper", "password"}) {
 		t.Fatalf("the endpoint is %+v, and the ports are %v", ep, service.Spec.Ports)
 	}
 	number := service.Spec.Ports[i].Port
 	wantIn(t, chart["NetworkPolicy/kv"], fmt.Sprintf("{port: %d}", number))
-	var user struct {
-		Data map[string]string `yaml:"stringData"`
-	}
-	chart.decode(t, "Secret/"+ep.BasicAuth.Username.Name, &user)
 
-	args, url := []string{"curl", "-fsS", "--noproxy", "*", "-u", user.Data[ep.BasicAuth.Username.Key] + ":secret"}, "http://"+pod.ip
+	args, url := []string{"curl", "-fsS", "--noproxy", "*", "-u", "prometheus:scrape"}, "http://"+pod.ip
 	if ep.Scheme == "https" {
 		url = "https://" + ep.TLS.ServerName
 		args = append(args, "--cacert", filepath.Join(e.root, "tls", ep.TLS.CA.Secret.Key), "--resolve", fmt.Sprintf("%s:%d:%s", ep.TLS.ServerName, number, pod.ip))
@@ -86,10 +87,19 @@ func TestChartServiceMonitor(t *testing.T) {
 	const monitor = ",metrics.serviceMonitor."
 	chart := render(t, "tls.secretName=certs"+monitor+"enabled=true"+monitor+"secretName=scraper"+monitor+"serverName=kv.example"+monitor+"labels.release=main")
 	want := "{metrics https {{scraper username} {scraper password}} {{{certs ca.crt}} kv.example}}"
-	if got := fmt.Sprint(chart.endpoint(t)); got != want || chart["Secret/kv-metrics"] != "" {
-		t.Errorf("got %s and the secret %q, want %s and none", got, chart["Secret/kv-metrics"], want)
+	if got := fmt.Sprint(chart.endpoint(t)); got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 	wantIn(t, chart["ServiceMonitor/kv"], "release: main", `targetLabel: raftkv_cluster, replacement: "db/kv"`)
+}
+
+func TestServiceMonitorLacksAdministratorsPassword(t *testing.T) {
+	t.Parallel()
+	for _, secret := range []string{"", "raftkv-password"} {
+		out, _ := exec.Command(tool(t, "helm"), "template", "kv", "../../cmd/packaging/chart",
+			"--set", "metrics.serviceMonitor.enabled=true,metrics.serviceMonitor.secretName="+secret).CombinedOutput()
+		wantIn(t, string(out), "secretName must name a secret of its own")
+	}
 }
 
 func TestChartRules(t *testing.T) {

@@ -145,9 +145,8 @@ metrics:
     enabled: false
     labels: {}
     interval: 30s
-    # Prometheus logs in with the client password. To give it less, create a user with
-    # ACL SETUSER prometheus on >PASSWORD +info, and name an existing secret with the keys username
-    # and password.
+    # Required: an existing secret with the keys username and password, other than the secret with
+    # the client password. Create that user with ACL SETUSER prometheus on >PASSWORD +info.
     secretName: ""
     # With TLS, a name in every pod's certificate. The default is RELEASE-nodes.NAMESPACE.svc.DOMAIN.
     serverName: ""

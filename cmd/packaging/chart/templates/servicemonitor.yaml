@@ -1,5 +1,8 @@
 {{- $monitor := .Values.metrics.serviceMonitor }}
 {{- if $monitor.enabled }}
+{{- if or (not $monitor.secretName) (eq $monitor.secretName .Values.password.secretName) }}
+  {{- fail "metrics.serviceMonitor.secretName must name a secret of its own with the keys username and password, so that Prometheus does not get the administrator's password. Create that user with ACL SETUSER prometheus on >PASSWORD +info; see raftkv help metrics" }}
+{{- end }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -12,13 +15,8 @@ spec:
     - port: metrics
       interval: {{ $monitor.interval }}
       basicAuth:
-        {{- with $monitor.secretName }}
-        username: {name: {{ quote . }}, key: username}
-        password: {name: {{ quote . }}, key: password}
-        {{- else }}
-        username: {name: {{ .Release.Name }}-metrics, key: username}
-        password: {name: {{ quote .Values.password.secretName }}, key: {{ quote .Values.password.key }}}
-        {{- end }}
+        username: {name: {{ quote $monitor.secretName }}, key: username}
+        password: {name: {{ quote $monitor.secretName }}, key: password}
       {{- if .Values.tls.secretName }}
       scheme: https
       tlsConfig:
@@ -30,15 +28,4 @@ spec:
         - {action: replace, targetLabel: raftkv_cluster, replacement: {{ include "raftkv.cluster" . | quote }}}
         # The pod's name is the node's ID and, unlike its address, survives a restart.
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
-{{- if not $monitor.secretName }}
----
-# A ServiceMonitor can take the user name only from a secret.
-apiVersion: v1
-kind: Secret
-metadata:
-  name: {{ .Release.Name }}-metrics
-  labels: {{- include "raftkv.labels" . | nindent 4 }}
-stringData:
-  username: default
-{{- end }}
 {{- end }}
