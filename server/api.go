@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/internal/acl"
@@ -153,12 +155,15 @@ func (s *Server) CheckStanding(ctx context.Context) error {
 	return nil
 }
 
-// Permits returns Redis's permission error if user may not run the command line. It does not run
-// the command.
+// Permits returns Redis's permission error if user may not run the command line, and its error for an unknown command
+// if rename-command hides the command. It does not run the command.
 func (s *Server) Permits(user string, words ...string) error {
 	args := make([][]byte, len(words))
 	for i, w := range words {
 		args[i] = []byte(w)
+	}
+	if s.shared.Catalog.Renames.Hides(strings.ToUpper(words[0])) {
+		return resp.UnknownCommand(args[:1])
 	}
 	err := s.shared.Auth.Check(user, args)
 	if err != nil && s.shared.Auth.SyncUsers(s.shared.Stopping) {

@@ -29,6 +29,10 @@ const errFeedDenied resp.Error = "NOPERM the feed of changes needs a user who ma
 // as DUMP, so the feed requires permission to run DUMP.
 func (s *Server) OpenFeed(ctx context.Context, user string, q export.Query) (*export.Feed, error) {
 	dump, functions := [][]byte{[]byte("DUMP"), nil}, [][]byte{[]byte("FUNCTION"), []byte("DUMP")}
+	renames := s.shared.Catalog.Renames
+	if renames.Hides("DUMP") {
+		return nil, resp.UnknownCommand(dump[:1])
+	}
 	declDump, _ := s.shared.Catalog.Lookup(dump)
 	declFunctions, _ := s.shared.Catalog.Lookup(functions)
 	first, loginValid := s.shared.Users.Table().Get(user), api.LoginCheck(ctx)
@@ -57,7 +61,7 @@ func (s *Server) OpenFeed(ctx context.Context, user string, q export.Query) (*ex
 		}
 		return export.Permissions{
 			Key: reads, Command: func(args [][]byte) bool { return a.All() || s.allKeys(args, reads) },
-			Functions: a.Check(declFunctions, functions).Reason == acl.Allowed,
+			Functions: !renames.Hides("FUNCTION") && a.Check(declFunctions, functions).Reason == acl.Allowed,
 			Indexes:   a.Permissions().AllowsPrefixes(declDump, dump, []string{""}, permission.Reading),
 		}, nil
 	}

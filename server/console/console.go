@@ -8,7 +8,9 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -129,20 +131,22 @@ func (c *Console) call(endpoint string, w http.ResponseWriter, r *http.Request) 
 	if !sameOrigin(r) {
 		return nil, errCrossOrigin
 	}
-	switch endpoint {
-	case "session":
-		return c.describeSession(r)
-	case "login":
-		return c.login(r)
-	case "logout":
+	if handle := endpoints[endpoint]; handle != nil {
+		return handle(c, w, r)
+	}
+	return nil, &apiError{http.StatusNotFound, "no such path; the endpoints are " + apiPrefix + strings.Join(slices.Sorted(maps.Keys(endpoints)), ", "+apiPrefix)}
+}
+
+// endpoints holds the handlers below apiPrefix. Each handler authenticates its own requests.
+var endpoints = map[string]func(*Console, http.ResponseWriter, *http.Request) (any, error){
+	"session":   func(c *Console, _ http.ResponseWriter, r *http.Request) (any, error) { return c.describeSession(r) },
+	"login":     func(c *Console, _ http.ResponseWriter, r *http.Request) (any, error) { return c.login(r) },
+	"run":       func(c *Console, _ http.ResponseWriter, r *http.Request) (any, error) { return c.run(r) },
+	"subscribe": func(c *Console, w http.ResponseWriter, r *http.Request) (any, error) { return nil, c.subscribe(w, r) },
+	"logout": func(c *Console, _ http.ResponseWriter, r *http.Request) (any, error) {
 		c.sessions.remove(r.Header.Get(sessionHeader))
 		return struct{}{}, nil
-	case "run":
-		return c.run(r)
-	case "subscribe":
-		return nil, c.subscribe(w, r)
-	}
-	return nil, errNotFound
+	},
 }
 
 // An apiError is an error with an HTTP status.

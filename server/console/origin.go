@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/raftkv/raftkv/server/internal/browser"
 )
 
 // sessionHeader carries the session token, or "none". A page from another origin can send it only
@@ -72,10 +74,9 @@ func (c *Console) rejectsAPIRequest(r *http.Request) bool {
 // cannot remove Accept-Language and Accept-Encoding, or add Sec-Fetch-Mode, which Node's fetch sends.
 func fromBrowser(r *http.Request) bool {
 	has := func(name string) bool { return r.Header[name] != nil }
-	agent := r.UserAgent()
 	return has("Origin") || has("Sec-Fetch-Site") ||
 		has("Accept-Language") && has("Accept-Encoding") && !has("Sec-Fetch-Mode") ||
-		strings.HasPrefix(agent, "Mozilla/") && !strings.Contains(agent, "PowerShell/") && !strings.Contains(agent, "(compatible;")
+		browser.HasUserAgent(r)
 }
 
 // namesPasswordlessUser reports whether r logs in to the API as a user who accepts any password.

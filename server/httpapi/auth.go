@@ -23,7 +23,8 @@ type Users interface {
 	// is the remote address, for ACL LOG. All failures take the same time. The error is
 	// resp.ErrWrongPass, unless the node cannot check passwords yet.
 	Authenticate(client string, logins ...system.Login) (user string, err error)
-	// Permits returns nil if user may run the command, or else the Redis error.
+	// Permits returns nil if user may run the command, or else the Redis error. No user may run a command that
+	// rename-command has renamed or disabled.
 	Permits(user string, words ...string) error
 	// Author waits until the node has the latest users, and returns a context for a request of user that affects
 	// other nodes.

@@ -130,13 +130,7 @@ type Server struct {
 func New(o Options) *Server {
 	s := &Server{Options: o, bodies: request.NewLargeCommandMemory(o.MaxBodies, time.Now)}
 	s.routes = s.makeRoutes()
-	// Prevent CSRF against a node on the user's machine. Only browsers send origin headers, so
-	// other clients are unaffected.
-	protection := http.NewCrossOriginProtection()
-	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		writeError(w, http.StatusForbidden, "web pages from another origin may not change anything here")
-	}))
-	s.handler = protection.Handler(http.HandlerFunc(s.dispatch))
+	s.handler = http.HandlerFunc(s.dispatch)
 	if o.Console != nil {
 		s.handler = o.Console(s.handler)
 	}

@@ -74,7 +74,7 @@ func (s *Server) execute(ctx context.Context, w http.ResponseWriter, r *http.Req
 	}
 	reply, err := s.Executor.Do(ctx, userOf(r), append([][]byte{[]byte(resp.Idempotent), []byte(key)}, args...)...)
 	switch {
-	case err == nil && reply.Err() != nil && strings.HasPrefix(reply.Text(), "ERR unknown command"):
+	case err == nil && reply.Err() != nil && strings.HasPrefix(reply.Text(), "ERR unknown command '"+resp.Idempotent):
 		return resp.Value{}, errNoIdempotency
 	case err != nil || len(reply.Elems) != 2:
 		return reply, err

@@ -90,7 +90,7 @@ func (s *Server) failRedis(w http.ResponseWriter, e resp.Error) {
 	case word == "NOAUTH":
 		w.Header().Set("WWW-Authenticate", `Basic realm="raftkv"`)
 		writeError(w, http.StatusUnauthorized, string(e))
-	case word == "NOPERM":
+	case word == "NOPERM", strings.HasPrefix(string(e), "ERR unknown command "): // after rename-command
 		writeError(w, http.StatusForbidden, string(e))
 	case e == resp.ErrKeyReused:
 		writeError(w, http.StatusUnprocessableEntity, string(e))

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/server/httpapi/upstash"
+	"github.com/raftkv/raftkv/server/internal/browser"
 )
 
 type route struct {
@@ -14,8 +15,15 @@ type route struct {
 	handle  http.HandlerFunc
 	// public routes need no authentication, because probes send no credentials. They are not audited.
 	public bool
-	audit  auditing
+	// linkable routes may be requested by a page of another origin, such as a dashboard that links to them. They change
+	// nothing, and their status reveals nothing about keys. Public routes are linkable too.
+	linkable bool
+	audit    auditing
 }
+
+// crossOriginText is the error for a request that a page of another origin may have sent.
+const crossOriginText = "web pages from another origin may not use this path, and this request may come from one; " +
+	"use a client such as curl, or send the header Authorization: Bearer"
 
 // makeRoutes returns all routes except /key/{key} and those for commands.
 func (s *Server) makeRoutes() []route {
@@ -23,13 +31,13 @@ func (s *Server) makeRoutes() []route {
 	return []route{
 		{path: "/join", methods: change, handle: s.requireLatest(s.join, "RAFT.JOIN", "id", "address"), audit: recordedByHandler},
 		{path: "/leave", methods: change, handle: s.requireLatest(s.leave, "RAFT.LEAVE"), audit: recordedByHandler},
-		{path: "/status", methods: read, handle: s.require(s.status, "RAFT.STATUS"), audit: notRecorded},
+		{path: "/status", methods: read, handle: s.require(s.status, "RAFT.STATUS"), linkable: true, audit: notRecorded},
 		{path: "/backup", methods: read[:1], handle: s.requireLatest(s.require(s.backup, "SYNC"), "RAFT.BACKUP")},
 		{path: "/changes", methods: []string{http.MethodGet}, handle: s.changes},
 		{path: "/healthz", methods: read, handle: s.health, public: true},
 		{path: "/readyz", methods: read, handle: s.ready, public: true},
 		{path: "/safe-to-stop", methods: read, handle: s.safeToStop, public: true},
-		{path: "/metrics", methods: read, handle: s.require(s.metrics, "INFO"), audit: notRecorded},
+		{path: "/metrics", methods: read, handle: s.require(s.metrics, "INFO"), linkable: true, audit: notRecorded},
 	}
 }
 
@@ -42,6 +50,10 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) {
 	i := slices.IndexFunc(s.routes, func(to route) bool { return to.path == path })
 	if i >= 0 && s.routes[i].public {
 		s.routes[i].serve(w, r)
+		return
+	}
+	if (i < 0 || !s.routes[i].linkable) && browser.MayBeCrossOrigin(r) {
+		writeError(w, http.StatusForbidden, crossOriginText)
 		return
 	}
 	if s.Denies(r.RemoteAddr) {

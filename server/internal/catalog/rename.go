@@ -65,11 +65,20 @@ func (r *Renames) command(name string) []byte {
 func (r *Renames) Hidden() (names []string) {
 	for i := range r.catalog.All {
 		name := r.catalog.All[i].Name
-		if command, changed := r.declared[name]; changed && string(command) != name {
+		if r.Hides(name) {
 			names = append(names, strings.ToLower(name))
 		}
 	}
 	return names
+}
+
+// Hides reports whether a command no longer answers to its declared name, which is in upper case. r may be nil.
+func (r *Renames) Hides(name string) bool {
+	if r == nil {
+		return false
+	}
+	command, changed := r.declared[name]
+	return changed && string(command) != name
 }
 
 // Resolve returns args with the declared names of the command and of any command that it wraps, or
@@ -82,13 +91,24 @@ func (r *Renames) Resolve(args [][]byte) ([][]byte, error) {
 			args = slices.Clone(args)
 			args[at] = command
 		}
-		decl, ok := r.catalog.byName.Get(args[at])
-		if !ok || decl.Words == 0 {
+		words := r.prefixWords(args[at])
+		if words == 0 {
 			break
 		}
-		at += decl.Words
+		at += words
 	}
 	return args, nil
+}
+
+// prefixWords returns the number of words that precede the command that name wraps, or 0 if name wraps none.
+func (r *Renames) prefixWords(name []byte) int {
+	if decl, ok := r.catalog.byName.Get(name); ok {
+		return decl.Words
+	}
+	if string(name) == resp.Idempotent { // only the HTTP API may send it, so the catalog lacks it
+		return 2
+	}
+	return 0
 }
 
 // find looks up a name in any letter case. It allocates only for names above 64 bytes.
