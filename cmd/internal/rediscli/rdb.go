@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/raftkv/raftkv/cmd/internal/umask"
 )
 
 // saveRDB implements --rdb. It replaces a regular file only once the download is complete.
@@ -29,7 +31,7 @@ func (c *client) saveRDB() error {
 		return err
 	}
 	defer os.Remove(file.Name())
-	if err := errors.Join(c.download(file), file.Chmod(0o644), file.Sync(), file.Close()); err != nil {
+	if err := errors.Join(c.download(file), umask.Chmod(file.Name(), 0o644), file.Sync(), file.Close()); err != nil {
 		return err
 	}
 	return os.Rename(file.Name(), c.rdb)

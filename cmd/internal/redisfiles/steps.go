@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
+	"github.com/raftkv/raftkv/cmd/internal/umask"
 )
 
 // step runs fn, which changes the directory atomically and durably.
@@ -89,12 +90,12 @@ func (s *Set) duplicate(from, to string) error {
 }
 
 // imitate gives a new file the mode and owner of Redis's, so that Redis and backup jobs can use it.
-// Only root can change the owner, and some file systems have neither.
+// As in Redis, the umask limits the mode. Only root can change the owner, and some file systems have neither.
 func (s *Set) imitate(path string) {
 	if s.model == nil {
 		return
 	}
-	_ = os.Chmod(path, s.model.Mode().Perm()|0o600)
+	_ = umask.Chmod(path, s.model.Mode().Perm()|0o600)
 	if owner, ok := s.model.Sys().(*syscall.Stat_t); ok && os.Chown(path, int(owner.Uid), int(owner.Gid)) != nil {
 		_ = os.Chown(path, -1, int(owner.Gid))
 	}
