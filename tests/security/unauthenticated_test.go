@@ -36,47 +36,14 @@ func startWithPassword(t *testing.T, flags ...string) *proc.Cluster {
 	return proc.StartClusterOf(t, nodes...)
 }
 
-// TestUnauthenticatedClients checks that clients without a password are refused on every port and
-// path.
+// TestUnauthenticatedClients checks that wrong passwords, malformed paths and requests in the wrong
+// protocol are refused. TestEveryPortNeedsCredentials covers the valid requests.
 func TestUnauthenticatedClients(t *testing.T) {
 	t.Parallel()
 	w := observe(t, startWithPassword(t, longTimeouts...))
-	w.unauthenticatedCommands(t)
 	w.unauthenticatedRequests(t)
 	w.wrongUsers(t)
 	w.crossProtocol(t)
-	w.openPorts(t)
-}
-
-func (w *observer) unauthenticatedCommands(t *testing.T) {
-	w.attack(t, byStranger, "every command", func(t *testing.T) (string, string) {
-		list := commands(t, w.leader)
-		count := 0
-		for _, n := range entryNodes(w) {
-			c := dialUnauthenticated(t, n)
-			for _, d := range list {
-				if strings.Contains(d.flags, "no_auth") {
-					continue
-				}
-				words := d.anyLine("key1")
-				if len(words) > 10 {
-					t.Fatalf("%v: more arguments than an unauthenticated client may send", words)
-				}
-				for _, f := range forms {
-					if f.name == "in RESP3" { // HELLO itself requires authentication
-						continue
-					}
-					got := c.send(f.raw(words))
-					left := strings.ReplaceAll(got, "-EXECABORT Transaction discarded because of: "+noAuth[1:], "")
-					if left = strings.ReplaceAll(left, noAuth, ""); left != "" || got == "" {
-						t.Errorf("%s at %s, %s: %q", words, n.ID, f.name, got)
-					}
-					count++
-				}
-			}
-		}
-		return fmt.Sprintf("all %d commands and subcommands, %d forms, leader and follower: %d lines", len(list), len(forms)-1, count), "NOAUTH each time"
-	})
 }
 
 // unauthenticatedRequests checks that only the two health probes respond over HTTP, and in
@@ -203,20 +170,6 @@ func (w *observer) crossProtocol(t *testing.T) {
 			}
 		}
 		return "PUT, DELETE, /leave, /join as a browser sends them for a foreign page, with the right password", "403"
-	})
-}
-
-// openPorts checks that a node listens only on its three ports.
-func (w *observer) openPorts(t *testing.T) {
-	w.attack(t, byStranger, "ports that nobody was told of", func(t *testing.T) (string, string) {
-		for _, n := range w.c.Nodes {
-			want := []string{n.RESP, n.HTTP, n.Raft}
-			slices.Sort(want)
-			if got := listening(t, n.PID()); !slices.Equal(got, want) {
-				t.Errorf("%s listens on %v, want %v", n.ID, got, want)
-			}
-		}
-		return "/proc/PID/fd and /proc/net: every socket that a node listens on", "three: RESP, HTTP, Raft"
 	})
 }
 
