@@ -114,7 +114,9 @@ func (x *Exports) acquireFile() (release func(), err error) {
 	}
 }
 
-const indexesOmitted = "the export omits search indexes and spelling dictionaries; set export-target to a Redis with the search module, or run these commands there"
+// indexesOmitted is logged with the commands as a []byte, which marks them as user data: they include synonyms and the words
+// of dictionaries.
+const indexesOmitted = "the export omits search indexes and spelling dictionaries; set export-target to a Redis with the search module, or run these commands there (hide-user-data-from-log no shows them)"
 
 // prepareRDB prepares the RDB file for snap and logs any data loss.
 func (c *Client) prepareRDB(snap *fsm.Snapshot, d dialect, o rdbfile.Options) (*rdbfile.File, error) {
@@ -134,7 +136,7 @@ func (c *Client) prepareRDB(snap *fsm.Snapshot, d dialect, o rdbfile.Options) (*
 		c.Log.Warn("dropping hash field TTLs from export", "hashes", lost.Hashes, "which", lost.Error())
 	}
 	if lines := file.IndexCommands(); len(lines) > 0 && !d.builtIn {
-		c.Log.Warn(indexesOmitted, "commands", strings.Join(lines, "\n"))
+		c.Log.Warn(indexesOmitted, "commands", []byte(strings.Join(lines, "\n")))
 	}
 	needsSearch, losses := file.NeedsSearch()
 	if needsSearch {

@@ -152,7 +152,7 @@ func (s *sender) add(c *backlog.Change, words [][]byte) error {
 		for _, word := range c.Args(words) {
 			line = append(line, string(word))
 		}
-		s.Log.Warn(indexesOmitted, "commands", schema.Quote([][]string{line})[0])
+		s.Log.Warn(indexesOmitted, "commands", []byte(schema.Quote([][]string{line})[0]))
 	}
 	s.selectDB(c.DB)
 	if c.Begins {

@@ -75,7 +75,6 @@ var inert = []*Setting{
 	{Name: "crash-log-enabled", Default: "yes", Type: yesNo},
 	{Name: "crash-memcheck-enabled", Default: "yes", Type: yesNo},
 	{Name: "dynamic-hz", Default: "yes", Type: yesNo},
-	{Name: "hide-user-data-from-log", Default: "no", Type: yesNo, Why: "the log still names the keys of an entry that stalls or crashes a node"},
 	{Name: "hz", Default: "10", Type: custom(hertz)},
 	{Name: "ignore-warnings", Type: text},
 	{Name: "jemalloc-bg-thread", Default: "yes", Type: yesNo},

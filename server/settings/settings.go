@@ -42,6 +42,7 @@ type Settings struct {
 	ACLChannels      atomic.Pointer[string] // acl-pubsub-default
 	CertificateUser  atomic.Pointer[string] // tls-auth-clients-user
 	LogLevel         slog.LevelVar
+	HideUserData     atomic.Bool // hide-user-data-from-log
 	LeaderPriority   atomic.Int64
 	Zone             atomic.Pointer[string] // the availability zone reported to clients
 

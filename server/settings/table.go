@@ -30,7 +30,7 @@ var declared = []*Setting{
 		Name: "requirepass", Scope: ACL, Type: text, Secret: true,
 		Flag: &Flag{
 			Group: "clients", Placeholder: "PASSWORD", MayBeEmpty: true,
-			Help: "Password for Redis and HTTP clients. Other users of the machine can see flags, so prefer --requirepass-file, the environment or the config file. The later of an edit and CONFIG SET applies to the whole cluster.",
+			Help: "Password for Redis and HTTP clients. Other users of the machine can see a flag for a moment when the node starts, so prefer --requirepass-file, the environment or the config file. The later of an edit and CONFIG SET applies to the whole cluster.",
 		},
 	},
 	{
@@ -199,7 +199,7 @@ var declared = []*Setting{
 		Name: "tls-key-file-pass", Scope: Startup, MutableInRedis: true, Type: text, Secret: true,
 		Flag: &Flag{
 			Group: "tls", Placeholder: "PASSWORD", MayBeEmpty: true,
-			Help: "Password of the private keys, if they are encrypted. Prefer the environment or a file: flags are visible to other local users.",
+			Help: "Password of the private keys, if they are encrypted. Prefer the environment or a file: other local users can see a flag for a moment when the node starts.",
 		},
 	},
 	{
@@ -295,6 +295,11 @@ var declared = []*Setting{
 	{
 		Name: "log-format", Scope: Startup, MutableInRedis: true, Type: oneOf("text", "json"), Default: "text",
 		Flag: &Flag{Group: "log", Help: "Format of the log: text or json."},
+	},
+	{
+		Name: "hide-user-data-from-log", Scope: Node, Type: yesNo, Default: "yes",
+		field: func(s *Settings) any { return &s.HideUserData },
+		Flag:  &Flag{Group: "log", Help: "With yes, the log shows (hidden) in place of keys and other user data. It still names users, clients and search indexes, and shows the text of redis.log and DEBUG LOG. The audit log is not affected."},
 	},
 
 	// Settings without a flag.

@@ -37,6 +37,8 @@ func TestNames(t *testing.T)       { report(t, Names(source(t))) }
 func TestGenerics(t *testing.T)    { report(t, Generics(source(t))) }
 func TestSkips(t *testing.T)       { report(t, Skips(source(t))) }
 func TestOutput(t *testing.T)      { report(t, Output(source(t))) }
+func TestLoggedData(t *testing.T)  { report(t, LoggedData(source(t))) }
+func TestFileModes(t *testing.T)   { report(t, FileModes(source(t))) }
 func TestModuleTypes(t *testing.T) { report(t, ModuleTypes(source(t))) }
 func TestDocs(t *testing.T)        { report(t, Docs(source(t))) }
 

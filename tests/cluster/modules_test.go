@@ -251,7 +251,7 @@ func TestReplicaWithoutModulesIsRefused(t *testing.T) {
 	replica := follow(t, realredis.Redis8, n)
 	replica.awaitLink("up")
 	n.MustDo("JSON.SET", "doc", "$", "1")
-	awaitLogged(t, n, `closing replica connection.*ReJSON-RL \(\\"doc\\" in database 0\).*export-target`)
+	awaitLogged(t, n, `closing replica connection.*ReJSON-RL \(\(hidden\) in database 0\).*export-target`)
 	awaitLogged(t, n, `export rejected.*ReJSON-RL`)
 	replica.awaitLink("down")
 	n.MustDo("DEL", "doc")

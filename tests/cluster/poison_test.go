@@ -207,8 +207,8 @@ func TestSlowEntryIsVisible(t *testing.T) {
 
 	index := awaitSlowEntry(t, n)
 	proc.Eventually(t, proc.Timeout, "the log line", func() error {
-		pattern := `WARN.* index=` + index + ` running=\S+ commands="SET \\"poison:stall:.* client="id=\d+ addr=\S+ name=culprit user=default"`
-		if log := n.LogTail(5); !regexp.MustCompile(pattern).MatchString(log) || strings.Contains(log, "private") {
+		pattern := `WARN.* index=` + index + ` running=\S+ commands="SET \(hidden\).* client="id=\d+ addr=\S+ name=culprit user=default"`
+		if log := n.LogTail(5); !regexp.MustCompile(pattern).MatchString(log) || strings.Contains(log, "private") || strings.Contains(log, gate) {
 			return errors.New(log)
 		}
 		return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/uring"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/cmd/internal/service"
+	"github.com/raftkv/raftkv/cmd/internal/userdata"
 	"github.com/raftkv/raftkv/server/observe/metrics"
 	"github.com/raftkv/raftkv/server/settings"
 )
@@ -20,10 +21,10 @@ var descLogDropped = metrics.NewCounter("log_dropped_lines_total", "Log lines dr
 
 // openLog returns the process's logger, and the queue through which it writes to out, so that logging never blocks. The
 // logger also becomes the default of the packages log and log/slog, which libraries use.
-func openLog(cfg *config.Config, level slog.Leveler, out io.Writer) (*slog.Logger, *service.LogQueue) {
+func openLog(cfg *config.Config, values *settings.Settings, out io.Writer) (*slog.Logger, *service.LogQueue) {
 	out, muteStderr := service.GuardStderr(out)
 	queue := &service.LogQueue{Output: uring.IsolatedWriter{Writer: out}, OnStall: muteStderr}
-	log := newLogger(cfg, level, queue)
+	log := newLogger(cfg, values, queue)
 	queue.OnDropped = func(lines int64) { log.Warn("dropped log lines while the log could not be written", "lines", lines) }
 	slog.SetDefault(log)
 	return log, queue
@@ -38,13 +39,32 @@ func (p *process) fatal(msg string, err error) {
 
 // A nodeError is an error that has made a node exit. It is printed through a LogQueue, so that a blocked standard error
 // cannot keep the process alive. A tool's error is printed directly.
-type nodeError struct{ error }
+type nodeError struct {
+	error
+	hideUserData bool // standard error is usually the log
+}
+
+func (e nodeError) Error() string {
+	text := e.error.Error()
+	if hidden := userdata.Hide(text); e.hideUserData && hidden != text {
+		return hidden + " (--hide-user-data-from-log no shows what is hidden)"
+	}
+	return text
+}
 
 func (e nodeError) Unwrap() error { return e.error }
 
-// newLogger returns the node's logger, which adds the node ID to every record.
-func newLogger(cfg *config.Config, level slog.Leveler, out io.Writer) *slog.Logger {
-	o := &slog.HandlerOptions{Level: level, ReplaceAttr: stringify}
+// newLogger returns the node's logger, which adds the node ID to every record. It applies
+// hide-user-data-from-log to all attributes. A message holds no user data, unless a client has asked to log it.
+func newLogger(cfg *config.Config, values *settings.Settings, out io.Writer) *slog.Logger {
+	o := &slog.HandlerOptions{Level: &values.LogLevel, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if a = stringify(a); a.Key != slog.MessageKey && values.HideUserData.Load() {
+			a.Value = userdata.HideValue(a.Value)
+		} else if data, ok := a.Value.Any().([]byte); ok {
+			a.Value = slog.StringValue(string(data))
+		}
+		return a
+	}}
 	var h slog.Handler = slog.NewTextHandler(out, o)
 	if cfg.LogFormat == "json" {
 		h = slog.NewJSONHandler(out, o)
@@ -54,7 +74,7 @@ func newLogger(cfg *config.Config, level slog.Leveler, out io.Writer) *slog.Logg
 
 // stringify converts durations and composite values to strings, so that JSON and text logs show the
 // same values. It also names Redis's VERBOSE level.
-func stringify(_ []string, a slog.Attr) slog.Attr {
+func stringify(a slog.Attr) slog.Attr {
 	switch v := a.Value.Any().(type) {
 	case slog.Level:
 		if v == settings.LevelVerbose {
@@ -63,6 +83,7 @@ func stringify(_ []string, a slog.Attr) slog.Attr {
 	case time.Duration:
 		a.Value = slog.StringValue(v.String())
 	case error: // both handlers print its message
+	case []byte: // user data
 	default:
 		if a.Value.Kind() == slog.KindAny && v != nil {
 			a.Value = slog.StringValue(fmt.Sprintf("%+v", v))

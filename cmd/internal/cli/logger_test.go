@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
 	"net"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 func TestLinesHaveEachKeyOnce(t *testing.T) {
@@ -17,7 +19,7 @@ func TestLinesHaveEachKeyOnce(t *testing.T) {
 		"json": `"level":"INFO","msg":"hello","node":"n1","part":"a","member":"n2","member-too":"n3","part-too":"b","msg-too":"c","after":"1m30s","remote":":1"}`,
 	} {
 		var out bytes.Buffer
-		log := newLogger(&config.Config{NodeID: "n1", LogFormat: format}, slog.LevelInfo, &out)
+		log := newLogger(&config.Config{NodeID: "n1", LogFormat: format}, settings.New(), &out)
 		log.With("part", "a").Info("hello", "node", "n2", "member", "n3", "part", "b", "msg", "c", "after", 90*time.Second, "remote", &net.TCPAddr{Port: 1})
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%s: got %s, want %s", format, out.String(), want)
@@ -27,14 +29,32 @@ func TestLinesHaveEachKeyOnce(t *testing.T) {
 
 func TestLogLevelChanges(t *testing.T) {
 	var out bytes.Buffer
-	level := new(slog.LevelVar)
+	values := settings.New()
+	level := &values.LogLevel
 	level.Set(slog.LevelWarn)
-	log := newLogger(&config.Config{NodeID: "n1", LogFormat: "text"}, level, &out)
+	log := newLogger(&config.Config{NodeID: "n1", LogFormat: "text"}, values, &out)
 	log.Info("one")
 	level.Set(slog.LevelInfo - 2)
 	log.Log(t.Context(), slog.LevelInfo-2, "two")
 	log.Debug("three")
 	if got := out.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "level=VERBOSE msg=two") {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestLogHidesUserData(t *testing.T) {
+	err := errors.New(`in key "hush"`)
+	for _, format := range []string{"text", "json"} {
+		for hide, want := range map[bool]int{true: 0, false: 5} {
+			var out bytes.Buffer
+			values := settings.New()
+			values.HideUserData.Store(hide)
+			log := newLogger(&config.Config{NodeID: "n1", LogFormat: format}, values, &out)
+			log.Warn("failed", "error", err, "text", err.Error(), "key", []byte("hush"), "list", []error{err})
+			out.WriteString(nodeError{err, hide}.Error())
+			if got := strings.Count(out.String(), "hush"); got != want {
+				t.Errorf("%s, hiding %v: got the key %d times, want %d: %s", format, hide, got, want, &out)
+			}
+		}
 	}
 }

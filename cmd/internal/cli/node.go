@@ -143,7 +143,7 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent, logF
 	if err != nil {
 		return err
 	}
-	log, logQueue := openLog(cfg, &values.LogLevel, out)
+	log, logQueue := openLog(cfg, values, out)
 	defer logQueue.Flush()
 	defer func() {
 		if err == nil {
@@ -152,7 +152,7 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent, logF
 		if cfg.LogFile != "" { // a background process has no standard error
 			log.Error("exiting", "error", err)
 		}
-		err = nodeError{err}
+		err = nodeError{err, values.HideUserData.Load()}
 	}()
 	if slices.Contains(cfg.Maintenance, cfg.NodeID) {
 		return serveMaintenance(cfg, log, parent)

@@ -84,7 +84,7 @@ func (l *Load) AOF(ctx context.Context, path string) error {
 		return err
 	}
 	if tail := files.Dropped(); tail != nil && l.RejectTruncated {
-		return fmt.Errorf("%q is truncated at offset %d, and aof-load-truncated is no: set it to yes, or run redis-check-aof --fix", tail.File, tail.Offset)
+		return fmt.Errorf("the file %q is truncated at offset %d, and aof-load-truncated is no: set it to yes, or run redis-check-aof --fix", tail.File, tail.Offset)
 	} else if tail != nil {
 		l.out.printf("%s, as Redis does.", tail)
 	}

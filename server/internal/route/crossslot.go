@@ -114,7 +114,7 @@ func (c *Config) countLinks() {
 		c.crossSlot.add(linksName, "")
 	}
 	c.Log.Warn("compaction rules connect keys of different slots, so no group can be added", "rules", count,
-		"db", link.DB, "key", string(link.From), "other", string(link.To))
+		"db", link.DB, "key", link.From, "other", link.To)
 }
 
 // CrossSlotCalls returns this node's counts by command name, since the setting last changed.

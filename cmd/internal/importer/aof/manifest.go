@@ -77,7 +77,7 @@ func manifests(dir string) (paths []string, err error) {
 // Files returns the paths of the files that a manifest lists, in load order.
 func Files(path string) ([]string, error) {
 	if info, err := os.Stat(path); err == nil && (info.Size() > maxManifest || !info.Mode().IsRegular()) {
-		return nil, fmt.Errorf("%q: %w: not a regular file of at most %d bytes", path, ErrManifest, maxManifest)
+		return nil, fmt.Errorf("the file %q: %w: not a regular file of at most %d bytes", path, ErrManifest, maxManifest)
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -85,7 +85,7 @@ func Files(path string) ([]string, error) {
 	}
 	names, err := parseManifest(string(textfile.Decode(text)))
 	if err != nil {
-		return nil, fmt.Errorf("%q: %w", path, err)
+		return nil, fmt.Errorf("the file %q: %w", path, err)
 	}
 	for i, name := range names {
 		names[i] = filepath.Join(filepath.Dir(path), name)

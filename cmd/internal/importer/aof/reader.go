@@ -59,7 +59,7 @@ type Tail struct {
 
 // String describes the tail for the user.
 func (t *Tail) String() string {
-	return fmt.Sprintf("%q ends with an incomplete %s: ignoring its last %d bytes, from offset %d", t.File, t.unit(), t.Bytes, t.Offset)
+	return fmt.Sprintf("the file %q ends with an incomplete %s: ignoring its last %d bytes, from offset %d", t.File, t.unit(), t.Bytes, t.Offset)
 }
 
 func (t *Tail) unit() string {
@@ -94,14 +94,14 @@ func Open(path string) (*Reader, error) {
 func (r *Reader) add(path string) error {
 	info, err := os.Stat(path)
 	if err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("%q is not a regular file", path)
+		return fmt.Errorf("the file %q is not a regular file", path)
 	}
 	var f *os.File
 	if err == nil {
 		f, err = os.Open(path)
 	}
 	if err != nil {
-		return fmt.Errorf("%q: %w", path, errors.Unwrap(err)) // quote the path, which may contain any bytes
+		return fmt.Errorf("the file %q: %w", path, errors.Unwrap(err)) // quote the path, which may contain any bytes
 	}
 	r.files, r.size = append(r.files, file{f, info.Size()}), r.size+info.Size()
 	return nil
@@ -134,7 +134,7 @@ func (r *Reader) Next() (it Item, err error) {
 			it.Args, err = r.command()
 		}
 		if err != nil {
-			r.err = fmt.Errorf("%q: %w", r.files[0].Name(), err)
+			r.err = fmt.Errorf("the file %q: %w", r.files[0].Name(), err)
 		}
 	}
 	return it, r.err

@@ -28,9 +28,9 @@ type Error struct {
 
 func (e *Error) Error() string {
 	if e.Key == nil {
-		return fmt.Sprintf("%.60q cannot be imported: %s", e.Command, e.Reason)
+		return fmt.Sprintf("the command %.60q cannot be imported: %s", e.Command, e.Reason)
 	}
-	return fmt.Sprintf("%.60q on the key %.200q cannot be imported: %s", e.Command, e.Key, e.Reason)
+	return fmt.Sprintf("the command %.60q on the key %.200q cannot be imported: %s", e.Command, e.Key, e.Reason)
 }
 
 // Append appends to dst zero or more commands that have the same effect as args when executed
