@@ -76,7 +76,7 @@ func supervise(t *testing.T, nodes []*proc.Node) (index string, maxCrashes int) 
 				continue
 			}
 			m := poisonMessage.FindStringSubmatch(n.LogTail(1))
-			if m == nil || index != "" && index != m[1] || !strings.Contains(m[0], `SET "poison:`) {
+			if m == nil || index != "" && index != m[1] || !strings.Contains(m[0], `SET (hidden)`) {
 				t.Fatalf("%s exited with %s", n.ID, n.LogTail(1))
 			}
 			down[n], index = true, m[1]

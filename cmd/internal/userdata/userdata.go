@@ -24,7 +24,7 @@ var (
 	// publicLabel matches the end of a text that introduces the name of a part of the cluster or its configuration.
 	// Get and the other methods begin the errors of net/http's client.
 	publicLabel = regexp.MustCompile(`(?:^|[^\w"])(?:node|id|ID|member|cluster|group|user|setting|command|index|DROPINDEX|FUNCTION DELETE|field|` +
-		`file|directory|dir \S+ contains|store|format|address|target|bucket|bucket name|profile|answered|Get|Head|Put|Post|Delete) $`)
+		`file|directory|dir \S+ contains|store|format|address|target|bucket|bucket name|profile|status \d+:|service refused:|Get|Head|Put|Post|Delete) $`)
 	// contrast matches the text between two names of the same kind.
 	contrast = regexp.MustCompile(`^,? not(?: to| of)? $`)
 	// redisArgument matches one of Redis's errors up to the first argument that it repeats. Redis uses single quotes and

@@ -21,6 +21,7 @@ func TestHide(t *testing.T) {
 		{`ERR this node's disk is full`, ""},
 		{`data dir /d belongs to node "a", not "b"`, ""},
 		{`data dir /d contains "dump.rdb" but no identity.json`, ""},
+		{`HTTP status 403: "AccessDenied"`, ""},
 		{`Put "https://s3.example/b": EOF`, ""},
 		{`run CONFIG SET requirepass ""`, ""},
 	} {

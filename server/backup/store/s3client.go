@@ -91,7 +91,7 @@ func (c *credentialClient) explain(p problem) string {
 	if p == (problem{}) {
 		return ""
 	}
-	return fmt.Sprintf(": it answered %.300q", c.redact(strings.Trim(p.Code+": "+p.Message, ": ")))
+	return fmt.Sprintf(": %.300q", c.redact(strings.Trim(p.Code+": "+p.Message, ": ")))
 }
 
 // secretWord matches what could be a token or a telling part of one.
