@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/membership"
+	"github.com/raftkv/raftkv/cluster/secret"
 )
 
 // logText collects what a node logs.
@@ -74,7 +75,7 @@ func TestJustInvitedIsLearner(t *testing.T) { simulate(t, testJustInvitedIsLearn
 func testJustInvitedIsLearner(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
-	if _, err := a.lifecycle.AcceptInvitation(membership.Invitation{Cluster: "c", Inviter: "n0", ID: "n1"}); err != nil {
+	if _, err := a.lifecycle.AcceptInvitation(membership.Invitation{Cluster: "c", Inviter: "n0", ID: "n1"}, secret.Proof{}); err != nil {
 		t.Fatal(err)
 	}
 	s := a.Status(background(t))

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/internal/write"
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -117,6 +118,10 @@ func (n *Node) LoadsAsMember(s *system.State) bool {
 
 // SetRequiresLogin records whether the node's configuration gives the default user a password. Call it before Start.
 func (n *Node) SetRequiresLogin(required bool) { n.state.RequiresLogin = required }
+
+// SetLogins sets the function that reports who may add nodes. Without it, anyone may. The function must not block. Call
+// SetLogins before Start.
+func (n *Node) SetLogins(logins func() secret.Logins) { n.gatekeeper.Logins.Store(&logins) }
 
 // SetRebuilding sets the function that reports whether the node is still rebuilding its search indexes after a start or
 // a snapshot. While it is, the node cannot stand in for a peer that is about to stop. The replaying argument is true if

@@ -54,6 +54,9 @@ type Config struct {
 	Learner bool
 	// JoinToken is the token that a new node presents when it requests admission.
 	JoinToken string
+	// JoinPassword and Passwords are as in secret.Access.
+	JoinPassword string
+	Passwords    []string
 	// Group, if set, makes a new cluster wait to be added to another cluster under this name. Home lists
 	// Raft addresses of that cluster, at which the group requests admission.
 	Group string

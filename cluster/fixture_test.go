@@ -65,6 +65,7 @@ type testNode struct {
 	priority       int
 	wrapConn       connWrapper // applied to each outgoing connection; may be nil
 	isLearner      bool
+	password       string                // the administrator's password; "" for none
 	region         *region               // nil for a node without delayed links
 	production     bool                  // use TCP and the default clock, ticker and file sizes
 	refusal        atomic.Pointer[error] // the error for commands that are forwarded to it; nil to run them
@@ -112,6 +113,10 @@ func (tn *testNode) run(t testing.TB, id string, join ...string) {
 	})
 	if tn.evictor != nil {
 		n.SetEvictor(tn.evictor())
+	}
+	if tn.password != "" {
+		n.gatekeeper.Passwords = []string{tn.password}
+		n.SetLogins(requiring(tn.password))
 	}
 	if err := n.Start(); err != nil {
 		t.Fatal(err)

@@ -20,7 +20,7 @@ import (
 // newCoordinator connects a groups.Coordinator to the node's log and transport.
 func (n *Node) newCoordinator() *groups.Coordinator {
 	c := groups.New(groups.Config{
-		Replica: groupReplica{n.leadership, n.proposer, n.reader, n.status}, Upgrader: n.upgrader,
+		Replica: groupReplica{n.leadership, n.proposer, n.reader, n.status}, Upgrader: n.upgrader, Secrets: n.distributor,
 		Machine: n.machine, Log: n.log, LeaderWait: n.cfg.LeaderWait, Name: n.cfg.Group, Home: n.cfg.Home,
 		CheckAuthor:   n.state.CheckAuthor,
 		AwaitsArchive: n.cfg.AwaitsArchive,

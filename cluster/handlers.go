@@ -79,11 +79,12 @@ func (n *Node) registerMembershipHandlers() {
 	rpc.HandleAction(n.trans, membership.TopicPrepareVersion, false, func(_ context.Context, version uint64) error {
 		return n.lifecycle.RequireVersion(version)
 	})
+	rpc.Handle(n.trans, membership.TopicSecrets, false, n.lifecycle.HandleSecrets)
 	rpc.HandleAction(n.trans, membership.TopicRemoved, false, func(_ context.Context, v replica.View) error {
 		return n.lifecycle.HandleRemoved(v)
 	})
-	rpc.Handle(n.trans, membership.TopicInvitation, true, func(_ context.Context, r membership.Invitation) (system.Member, error) {
-		return n.lifecycle.AcceptInvitation(r)
+	rpc.Handle(n.trans, membership.TopicInvitation, true, func(ctx context.Context, r membership.Invitation) (system.Member, error) {
+		return n.lifecycle.AcceptInvitation(r, transport.ProofOf(ctx))
 	})
 	rpc.Handle(n.trans, membership.TopicVoid, true, func(_ context.Context, r membership.VoidRequest) (bool, error) {
 		return n.state.Identity().RulesOut(r.Cluster), nil

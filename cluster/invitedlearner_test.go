@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/cluster/internal/membership"
+	"github.com/raftkv/raftkv/cluster/secret"
 )
 
 // The first voter has invited a learner, and has missed the reply.
@@ -16,7 +17,7 @@ func TestInvitedLearnerDoesNotBlockBootstrap(t *testing.T) {
 		learner.run(t, "n3", join...)
 		_, err := learner.lifecycle.AcceptInvitation(membership.Invitation{
 			Cluster: first.state.Identity().UUID, Inviter: "n1", ID: "n3", Learner: true, Version: first.state.Version(), Seeds: []string{first.addr},
-		})
+		}, secret.Proof{})
 		if err != nil {
 			t.Fatal(err)
 		}

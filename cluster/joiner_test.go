@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -44,7 +45,7 @@ func testJoinExitsOnFinalRefusal(t *testing.T) {
 	other.run(t, "n7")
 	promised := newNode(t, "n8")
 	promised.run(t, "n8")
-	if _, err := promised.lifecycle.AcceptInvitation(membership.Invitation{Cluster: other.state.Identity().UUID, Inviter: "n7", ID: "n8"}); err != nil {
+	if _, err := promised.lifecycle.AcceptInvitation(membership.Invitation{Cluster: other.state.Identity().UUID, Inviter: "n7", ID: "n8"}, secret.Proof{}); err != nil {
 		t.Fatal(err)
 	}
 	promised.stop(t)
@@ -79,7 +80,7 @@ func TestJoinThroughMemberThatWasWiped(t *testing.T) {
 			node.lifecycle.Claimed(transport.Peer{ID: "n1", Cluster: "old", Addr: addr})
 		},
 		"invited": func(t *testing.T, node *testNode, addr string) {
-			_, err := node.lifecycle.AcceptInvitation(membership.Invitation{Cluster: "old", Inviter: "n3", ID: "n2", Seeds: []string{addr}})
+			_, err := node.lifecycle.AcceptInvitation(membership.Invitation{Cluster: "old", Inviter: "n3", ID: "n2", Seeds: []string{addr}}, secret.Proof{})
 			must(t, err)
 		},
 	}
@@ -141,7 +142,7 @@ func (tn *testNode) acceptFrom(t *testing.T, inviter *testNode) (cluster string)
 	t.Helper()
 	cluster = inviter.state.Identity().UUID
 	r := membership.Invitation{Cluster: cluster, Inviter: "n1", ID: "n2", Seeds: []string{inviter.addr}}
-	if _, err := tn.lifecycle.AcceptInvitation(r); err != nil {
+	if _, err := tn.lifecycle.AcceptInvitation(r, secret.Proof{}); err != nil {
 		t.Fatal(err)
 	}
 	return cluster

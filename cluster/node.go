@@ -101,6 +101,8 @@ type Node struct {
 	admin            *membership.Admin
 	quorumGuard      *membership.QuorumGuard
 	tokens           *membership.Tokens
+	gatekeeper       *membership.Gatekeeper
+	distributor      *membership.Distributor
 	announcer        *membership.Announcer
 	upgrader         *membership.Upgrader
 	learner          *learner.Tracker
@@ -143,7 +145,10 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkDir(dir, &cfg); err != nil {
+	if err = checkDir(dir, &cfg); err == nil {
+		err = dir.OpenSecrets(cfg.Keys)
+	}
+	if err != nil {
 		dir.Close()
 		return nil, err
 	}

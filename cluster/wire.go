@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"net"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -24,6 +25,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/rekey"
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/snapshot"
 	"github.com/raftkv/raftkv/cluster/internal/spool"
 	"github.com/raftkv/raftkv/cluster/internal/takeover"
@@ -101,7 +103,14 @@ func (n *Node) wireHistory() {
 
 // bind creates the transport and binds the Raft port.
 func (n *Node) bind() (err error) {
+	n.gatekeeper = &membership.Gatekeeper{
+		State: n.state, JoinPassword: n.cfg.JoinPassword, Passwords: n.cfg.Passwords, Token: n.cfg.JoinToken, Tokens: n.Tokens, Wall: n.clock.Wall,
+	}
 	n.trans, err = transport.New(transport.Config{
+		Auth: transport.Auth{
+			Access: n.gatekeeper.Access, Tokens: n.gatekeeper.TokenHashes, TokenKind: rpc.KindJoin,
+			OnUnprovedClaim: func(remote net.Addr) { n.lifecycle.ClaimedWithoutProof(remote) },
+		},
 		Addr: n.cfg.RaftAddr, Advertise: n.cfg.RaftAdvertise, Self: n.state.WireIdentity(),
 		Listen: n.cfg.Listen, Dial: n.cfg.Dial, Ticker: n.cfg.Ticker, TLS: n.cfg.TLS, Logger: logadapter.New(n.log),
 		Resolve: n.book.Address, Replicates: n.state.ReplicatesTo, Durable: n.disk.DurableIndex, Storing: n.disk.StoringFor,
@@ -152,7 +161,7 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 	}
 	n.lifecycle = &membership.Lifecycle{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Dir: n.dir, JoinAddrs: n.cfg.Join,
-		Learner: n.cfg.Learner, NewAddress: n.cfg.newAddress, Disk: n.disk, Former: n.former, Encrypts: n.cfg.Keys != nil,
+		Learner: n.cfg.Learner, NewAddress: n.cfg.newAddress, Disk: n.disk, Former: n.former, Keys: n.cfg.Keys,
 		StartRaft: func() error { return n.launcher.start() },
 	}
 	n.leadership = &leadership.Tracker{
@@ -261,8 +270,10 @@ func (n *Node) wireMembership(changeMu task.Mutex) {
 		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Clock: n.clock,
 		Former: n.former, Leadership: n.leadership, Lifecycle: n.lifecycle, Proposer: n.proposer, Reader: n.reader,
 	}
+	n.distributor = &membership.Distributor{State: n.state, Trans: n.trans, Lifecycle: n.lifecycle, Reader: n.reader, ChangeMu: changeMu}
 	n.upgrader = &membership.Upgrader{
-		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Leadership: n.leadership,
+		CreateSecret: func(ctx context.Context) error { return n.coordinator.CreateSecret(ctx) },
+		State:        n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Leadership: n.leadership,
 		Lifecycle: n.lifecycle, Peers: n.peers, Proposer: n.proposer, ChangeMu: changeMu, Auto: n.cfg.AutoUpgrade,
 	}
 }

@@ -14,7 +14,7 @@ func testPartsAreWired(t *testing.T) {
 	a.run(t, "n1")
 	root := reflect.TypeFor[Node]().PkgPath()
 	packages := []string{"", "failover", "leadership", "membership", "peer", "read", "repair", "replica", "snapshot", "takeover", "write"}
-	optional := []string{"Evictor", "restoreErr", "snapshotDone", "confirmed", "tap", "onChange", "onSkip", "keys", "wrapSnapshots", "auditLog", "ended"}
+	optional := []string{"Evictor", "restoreErr", "snapshotDone", "confirmed", "tap", "onChange", "onSkip", "keys", "Keys", "wrapSnapshots", "auditLog", "ended"}
 	isPart := func(t reflect.Type) bool {
 		rest, ok := strings.CutPrefix(t.PkgPath(), root)
 		return ok && t.Kind() == reflect.Struct && slices.Contains(packages, strings.TrimPrefix(rest, "/internal/"))

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -141,6 +142,12 @@ func (s *Server) Open() bool {
 
 // RequiresLogin reports whether the node's configuration gives the default user a password.
 func (s *Server) RequiresLogin() bool { return !s.shared.Users.OwnDefault().Open() }
+
+// Logins reports who may add nodes to the cluster. It must not be called before Configure.
+func (s *Server) Logins() secret.Logins {
+	join, _ := s.shared.Catalog.ByName([]byte("RAFT.JOIN"))
+	return s.shared.Users.Table().Logins(join)
+}
 
 // CheckStanding returns the error that clients get if the node does not know its cluster's users, or if its group was
 // removed or replaced. If the users are unknown, it first tries to confirm them, as a client's command would. It

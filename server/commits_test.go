@@ -45,7 +45,7 @@ var endsBatch = map[string][]string{
 	},
 	"It changes other clients, the node or the cluster, and must not do so before the earlier commands.": {
 		"acl|deluser", "acl|load", "acl|setuser", "client|kill", "client|pause", "client|unblock", "client|unpause", "config|set", "ft.config|set", "quit",
-		"raft.demote", "raft.group", "raft.join", "raft.leave", "raft.promote", "raft.rebuild", "raft.token", "raft.transfer", "raft.upgrade",
+		"raft.demote", "raft.group", "raft.join", "raft.leave", "raft.promote", "raft.rebuild", "raft.rotatesecret", "raft.token", "raft.transfer", "raft.upgrade",
 		"sentinel|failover", "shutdown",
 	},
 	"Its session commands take effect only if it succeeds, and the next command depends on them.": {"exec with SELECT"},

@@ -27,6 +27,9 @@ type Groups interface {
 	// Upgrade raises all groups to the newest cluster version that their nodes support. It refuses, and
 	// changes nothing, if a node is down or has an older binary than another. A dry run stops after that check.
 	Upgrade(ctx context.Context, dryRun bool) (Upgrade, error)
+	// RotateSecret replaces the cluster secret on all nodes of all groups. After it has returned nil, no node accepts
+	// an earlier secret.
+	RotateSecret(ctx context.Context) error
 	// Stats returns this process's counters without blocking.
 	Stats() MoveStats
 	// Down returns the groups that have not answered this group's leader for a few seconds. A follower may

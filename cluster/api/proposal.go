@@ -7,6 +7,7 @@ import (
 	"iter"
 
 	"github.com/raftkv/raftkv/cluster/lease"
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -87,6 +88,8 @@ type JoinRequest struct {
 	Author *system.Stamp `json:",omitempty"`
 	// Claimed is set if the node asks only because the cluster has called it.
 	Claimed bool `json:",omitempty"`
+	// Proof is what a node that lacks the cluster secret has proved to the member that forwards its request.
+	Proof *secret.Proof `json:",omitempty"`
 }
 
 // Caller is the connection state that a forwarded command needs.

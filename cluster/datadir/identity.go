@@ -12,6 +12,7 @@ import (
 	"uuid"
 
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -76,8 +77,12 @@ type Identity struct {
 	// Fallback is set if the node has left its data to follow a promotion. It has no meaning once the node has
 	// the new cluster's data.
 	Fallback *Fallback `json:"fallback,omitempty"`
+	// StoredSecrets holds the cluster secrets as JSON, which is encrypted if the node has a key.
+	StoredSecrets []byte `json:"secrets,omitempty"`
 	// Sum is a checksum of all other fields.
 	Sum string `json:"sum,omitempty"`
+
+	secrets secret.Set // StoredSecrets, decoded
 }
 
 // Successor describes the cluster that has replaced a retired node's.

@@ -58,6 +58,33 @@ func (k *Keyring) Decrypt(r io.Reader) (io.Reader, error) {
 	return age.Decrypt(r, anyIdentity(k.all()))
 }
 
+// Seal is Encrypt for a text in memory. A nil Keyring returns the text itself.
+func (k *Keyring) Seal(text []byte) ([]byte, error) {
+	if k == nil {
+		return text, nil
+	}
+	var out bytes.Buffer
+	w, err := k.Encrypt(&out)
+	if err != nil {
+		return nil, err
+	}
+	_, err = w.Write(text)
+	err = errors.Join(err, w.Close())
+	return out.Bytes(), err
+}
+
+// Open reverses Seal. It returns a text that is not encrypted as it is.
+func (k *Keyring) Open(text []byte) ([]byte, error) {
+	if !IsEncrypted(text) {
+		return text, nil
+	}
+	r, err := k.Decrypt(bytes.NewReader(text))
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(r)
+}
+
 // DecryptAt is Decrypt for random access. It also returns the authenticated size of the plaintext.
 func (k *Keyring) DecryptAt(r io.ReaderAt, size int64) (io.ReaderAt, int64, error) {
 	return age.DecryptReaderAt(r, size, anyIdentity(k.all()))

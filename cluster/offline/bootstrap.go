@@ -66,6 +66,7 @@ func (r *Recovery) newIdentity(cluster, prefix string) datadir.Identity {
 	id := datadir.Identity{
 		Format: old.Format, NodeID: old.NodeID, UUID: cluster, State: datadir.Bootstrapper,
 		StoresCreated: true, Bootstrapped: true, LogStore: old.LogStore, Former: old.Former, ClusterVersion: old.ClusterVersion,
+		StoredSecrets: old.StoredSecrets, // the other groups, and the nodes to retire, still have them
 	}
 	// A cluster has the UUID of the directory that bootstrapped it, so the directory needs a new
 	// UUID. If the old bootstrapper kept its UUID in a new cluster, Identity.RulesOut would wrongly

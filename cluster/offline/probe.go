@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -30,21 +32,22 @@ type prober struct {
 	// transports holds a TLS transport, if certificates are configured, and a plaintext transport
 	// for nodes started without them.
 	transports []*transport.Transport
+	access     *secret.Access // proves the node's secrets, and requires no proof
 }
 
-// probeAll probes addrs concurrently, identifying itself as id, the node ID that the certificates
-// were issued for. The result omits addresses where nothing listens.
-func probeAll(ctx context.Context, id string, tlsConfig *transport.TLS, addrs []string) (found map[string]probeResult, err error) {
-	var q prober
+// probeAll probes addrs concurrently. It proves the secrets of self, and gives its node ID, which the certificates
+// were issued for. The result omits addresses where nothing listens, or a node without data.
+func probeAll(ctx context.Context, self datadir.Identity, tlsConfig *transport.TLS, addrs []string) (found map[string]probeResult, err error) {
+	q := prober{access: &secret.Access{Secrets: self.Secrets().Secrets, Open: true}}
 	defer func() {
 		for _, t := range q.transports {
 			err = errors.Join(err, t.Close())
 		}
 	}()
 	if tlsConfig != nil {
-		err = q.addTransport(id, tlsConfig)
+		err = q.addTransport(self.NodeID, tlsConfig)
 	}
-	if err = errors.Join(err, q.addTransport(id, nil)); err != nil {
+	if err = errors.Join(err, q.addTransport(self.NodeID, nil)); err != nil {
 		return nil, fmt.Errorf("cannot probe the other members: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
@@ -68,6 +71,7 @@ func probeAll(ctx context.Context, id string, tlsConfig *transport.TLS, addrs []
 func (q *prober) addTransport(id string, tlsConfig *transport.TLS) error {
 	t, err := transport.New(transport.Config{
 		Addr: "127.0.0.1:0", Self: transport.Identity{ID: id}, TLS: tlsConfig,
+		Auth:    transport.Auth{Access: func() *secret.Access { return q.access }},
 		Resolve: func(string) (string, bool) { return "", false },
 	})
 	if err == nil {
@@ -76,7 +80,8 @@ func (q *prober) addTransport(id string, tlsConfig *transport.TLS) error {
 	return err
 }
 
-// probe tries each transport until the listener identifies itself. ok is false if nothing listens.
+// probe tries each transport until the listener identifies itself. ok is false if nothing listens, or a node that
+// reveals only that it has no data.
 func (q *prober) probe(ctx context.Context, addr string) (result probeResult, ok bool) {
 	for _, t := range q.transports {
 		peer, err := t.Identify(ctx, addr)
@@ -92,6 +97,8 @@ func (q *prober) probe(ctx context.Context, addr string) (result probeResult, ok
 		if refused, ok := errors.AsType[*transport.HandshakeError](err); ok {
 			switch refused.Reason {
 			case transport.RefusedForeign, transport.RefusedPeerCert, transport.RefusedOwnCert: // any TLS server can cause these
+			case transport.RefusedLoginEmpty:
+				return result, false
 			default:
 				result.isNode = true
 			}

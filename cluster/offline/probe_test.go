@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/server/certs"
 )
@@ -50,13 +51,13 @@ func TestProbeAll(t *testing.T) {
 			must(t, err)
 			n.Start()
 			addr := []string{n.Addr()}
-			found, err := probeAll(context.Background(), "n1", c.mine, addr)
+			found, err := probeAll(context.Background(), datadir.Identity{NodeID: "n1"}, c.mine, addr)
 			must(t, err)
 			if who, ok := found[addr[0]]; !ok || who.ID != c.id || c.id == "" && !who.isNode {
 				t.Errorf("found %+v, want %q", found, c.id)
 			}
 			must(t, n.Close())
-			if found, err = probeAll(context.Background(), "n1", c.mine, addr); err != nil || len(found) > 0 {
+			if found, err = probeAll(context.Background(), datadir.Identity{NodeID: "n1"}, c.mine, addr); err != nil || len(found) > 0 {
 				t.Errorf("after its end: %v, %v", found, err)
 			}
 		})

@@ -15,8 +15,10 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -141,6 +143,12 @@ func (r *Restore) Apply(m *fsm.Machine) error {
 	r.id.Provenance = datadir.NewProvenance("restore", "", m.Applied().Index)
 	if _, recorded := m.Timeline().Last(); !recorded {
 		m.SetTimeline(system.Timeline{}.Branch(system.Branch{Cluster: r.id.Cluster, Cause: system.CauseRestore, Time: time.Now().UnixMilli(), Node: r.id.NodeID}))
+	}
+	if m.Version() >= feature.ClusterSecret {
+		var err error
+		if r.id, err = r.id.WithSecrets(secret.Initial(), r.keys); err != nil {
+			return err
+		}
 	}
 	return runSteps("restore", []step{
 		{"vote", func() error { return writeVote(stores, r.id, m.Applied().Term, VoteReport{}) }},

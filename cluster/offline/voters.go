@@ -31,7 +31,11 @@ func (r *Recovery) checkVoters(ctx context.Context, peers PeerOptions) error {
 		return nil
 	}
 	owners := r.votersByAddr(peers.Ask)
-	found, err := probeAll(ctx, r.Report.NodeID, peers.TLS, slices.Sorted(maps.Keys(owners)))
+	id, err := r.Report.id.OpenSecrets(r.plan.Keys)
+	if err != nil {
+		return err
+	}
+	found, err := probeAll(ctx, id, peers.TLS, slices.Sorted(maps.Keys(owners)))
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/secret"
 )
 
 // Call sends a request to member id and returns the handler's response. All calls to a member share
@@ -66,12 +68,17 @@ func (t *Transport) CallAsync(q Request, done func([]byte, error)) {
 }
 
 // CallFresh is like Call, but uses a connection of its own. So it finds out whether new connections work, and does not
-// wait behind other calls.
+// wait behind other calls. It follows the secret.DialOptions of ctx, as do CallAddr, CallGroup and Identify.
 func (t *Transport) CallFresh(ctx context.Context, id string, k Kind, req []byte) ([]byte, error) {
-	l, err := t.dialMember(ctx, dialRequest{stream: streamCall, receiver: id})
+	l, err := t.dialMember(ctx, dialRequest{stream: streamCall, receiver: id, options: secret.OptionsOf(ctx)})
 	if err != nil {
 		return nil, err
 	}
+	return callOnce(ctx, l, k, req)
+}
+
+// callOnce makes one call on a new connection, and closes it.
+func callOnce(ctx context.Context, l *link, k Kind, req []byte) ([]byte, error) {
 	c, err := newCaller(l)
 	if err != nil {
 		return nil, err
@@ -97,12 +104,7 @@ func (t *Transport) CallAddr(ctx context.Context, addr string, k Kind, req []byt
 	if err != nil {
 		return peer, nil, err
 	}
-	c, err := newCaller(l)
-	if err != nil {
-		return l.peer, nil, err
-	}
-	defer c.close()
-	resp, err := c.call(ctx, k, req)
+	resp, err := callOnce(ctx, l, k, req)
 	return l.peer, resp, err
 }
 
@@ -117,7 +119,7 @@ func (t *Transport) Identify(ctx context.Context, addr string) (Peer, error) {
 }
 
 func (t *Transport) dialIntro(ctx context.Context, addr string) (l *link, peer Peer, err error) {
-	if l, err = t.dial(ctx, dialRequest{addr: addr, stream: streamIntro}); err == nil {
+	if l, err = t.dial(ctx, dialRequest{addr: addr, stream: streamIntro, options: secret.OptionsOf(ctx)}); err == nil {
 		return l, l.peer, nil
 	}
 	if refused, ok := errors.AsType[*HandshakeError](err); ok {

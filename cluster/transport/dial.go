@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
@@ -43,6 +44,8 @@ type dialRequest struct {
 	receiver string // expected node ID; "" for any
 	stream   stream
 	secure   func(host string) *tls.Config // if set, overrides TLS.Dial
+	options  secret.DialOptions
+	pooled   bool // see link.pooled
 }
 
 // dialMember is like dial but uses the current address of r.receiver.
@@ -71,7 +74,7 @@ func (t *Transport) dial(ctx context.Context, r dialRequest) (*link, error) {
 	var l *link
 	secured, err := t.tls.client(c, r, t.Identity)
 	if err == nil {
-		l, err = t.clientHandshake(secured, r.addr, r.stream, r.receiver)
+		l, err = t.clientHandshake(secured, r)
 	}
 	if !stop() && err == nil {
 		l.Close()
@@ -97,19 +100,17 @@ func (t *Transport) connect(ctx context.Context, addr string) (net.Conn, error) 
 }
 
 // clientHandshake sends the hello on a new connection and validates the reply.
-func (t *Transport) clientHandshake(c net.Conn, addr string, s stream, receiver string) (*link, error) {
-	self := t.Identity()
-	h := hello{version: protocolVersion, stream: s, group: raftGroup, receiver: receiver,
-		instance: t.instance, peer: Peer{self.ID, self.Cluster, t.advertise}, dir: t.cfg.dir()}
+func (t *Transport) clientHandshake(c net.Conn, r dialRequest) (*link, error) {
+	self, access, addr, s := t.Identity(), t.access(), r.addr, r.stream
+	h := hello{version: protocolVersion, stream: s, group: raftGroup, receiver: r.receiver,
+		instance: t.instance, peer: Peer{self.ID, self.Cluster, t.advertise}, dir: t.cfg.dir(),
+		nonce: newNonce(), wants: wants(access, s, r.options)}
 	msg, err := h.append(nil)
 	if err != nil {
 		return nil, err
 	}
-	refused := &HandshakeError{Addr: addr, WantID: receiver, Self: self}
-	if _, err := c.Write(msg); err != nil {
-		return nil, fmt.Errorf("no handshake from %s: %w", addr, err)
-	}
-	a, err := readHelloReply(c)
+	refused := &HandshakeError{Addr: addr, WantID: r.receiver, Self: self}
+	c, a, proved, err := t.greet(c, access, r.options, msg)
 	if remote := remoteTLSAlert(err); remote != nil {
 		// In TLS 1.3 the client finishes its handshake before the server verifies the client
 		// certificate, so a rejection surfaces only now.
@@ -133,13 +134,19 @@ func (t *Transport) clientHandshake(c net.Conn, addr string, s stream, receiver 
 	if refused.Reason == 0 && !t.tls.certAllows(c, a.peer.ID) {
 		refused.Reason = RefusedName
 	}
-	l := &link{Conn: c, t: t, stream: s, peer: a.peer, instance: a.instance, self: self, dialed: addr, dir: a.dir}
+	if refused.Reason == 0 {
+		refused.Reason = checkServer(c, access, r, proved.first)
+	}
+	l := &link{Conn: c, t: t, stream: s, peer: a.peer, instance: a.instance, self: self, dialed: addr, dir: a.dir, credentials: proved, pooled: r.pooled}
 	l.readsSummaries = a.features&featureSummaries != 0
 	if l.wrongDir = !t.cfg.ownsDir(a.peer.ID, a.dir); l.wrongDir && refused.Reason == 0 && s.forMembers() {
 		refused.Reason = RefusedDir
 	}
 	if refused.Reason == 0 {
 		refused.Reason = t.links.add(l)
+	}
+	if refused.Reason == RefusedSecret && s.forMembers() {
+		t.tls.warn("cannot connect to a member", c, "error", refused)
 	}
 	if refused.Reason != 0 {
 		return nil, refused

@@ -38,22 +38,28 @@ type Refusal uint8
 
 // Reasons for refusing a handshake.
 const (
-	RefusedVersion  Refusal = iota + 1 // different protocol versions
-	RefusedCluster                     // different clusters
-	RefusedReceiver                    // a different node answers at the address
-	RefusedSender                      // the sender's ID is invalid or equals the receiver's
-	RefusedGroup                       // unknown Raft group
-	RefusedRaft                        // Raft is not running on the peer
-	RefusedStream                      // unknown stream type
-	RefusedFull                        // too many connections
-	RefusedForeign                     // the address is not a RaftKV Raft port
-	RefusedDir                         // right node ID, wrong data directory
-	RefusedNoTLS                       // the peer uses TLS but this node does not
-	RefusedTLS                         // this node uses TLS but the peer does not
-	RefusedName                        // one side presented another node's certificate
-	RefusedPeerCert                    // this node rejects the peer's certificate; not sent on the wire
-	RefusedOwnCert                     // the peer rejects this node's certificate; not sent on the wire
-	RefusedInstance                    // one of the two processes is not admitted
+	RefusedVersion    Refusal = iota + 1 // different protocol versions
+	RefusedCluster                       // different clusters
+	RefusedReceiver                      // a different node answers at the address
+	RefusedSender                        // the sender's ID is invalid or equals the receiver's
+	RefusedGroup                         // unknown Raft group
+	RefusedRaft                          // Raft is not running on the peer
+	RefusedStream                        // unknown stream type
+	RefusedFull                          // too many connections
+	RefusedForeign                       // the address is not a RaftKV Raft port
+	RefusedDir                           // right node ID, wrong data directory
+	RefusedNoTLS                         // the peer uses TLS but this node does not
+	RefusedTLS                           // this node uses TLS but the peer does not
+	RefusedName                          // one side presented another node's certificate
+	RefusedPeerCert                      // this node rejects the peer's certificate; not sent on the wire
+	RefusedOwnCert                       // the peer rejects this node's certificate; not sent on the wire
+	RefusedInstance                      // one of the two processes is not admitted
+	RefusedLogin                         // the client has proved neither the cluster secret nor an administrator's password
+	RefusedLoginEmpty                    // the same from a node that has no data
+	RefusedUnsure                        // the same from a node that does not know yet whether its cluster needs a login
+	RefusedSecret                        // the client has not proved the cluster secret
+	RefusedUnproved                      // the server has not proved enough; not sent on the wire
+	RefusedPlaintext                     // the server cannot encrypt; not sent on the wire
 )
 
 // HandshakeError describes a handshake that failed on an established connection. It is always
@@ -99,6 +105,16 @@ func (e *HandshakeError) Error() string {
 		return fmt.Sprintf("%s does not accept this node's certificate: %v", e.Addr, e.Cause)
 	case RefusedInstance:
 		return fmt.Sprintf("%s (node %s) or this process (node %s) is not yet known to be the only process of its node", e.Addr, e.Peer.ID, e.Self.ID)
+	case RefusedLogin, RefusedLoginEmpty:
+		return e.Addr + " requires a login: give both nodes the same --requirepass, or set --join-password to the password of a user who may run RAFT.JOIN; see raftkv help security"
+	case RefusedUnsure:
+		return e.Addr + " does not know its cluster's users yet"
+	case RefusedSecret:
+		return e.Addr + " and this node do not have the same cluster secret: one belongs to another cluster, or was restored from a copy that is older than the secret; see raftkv help security"
+	case RefusedUnproved:
+		return e.Addr + " has not proved that it knows this node's password or cluster secret: it has another password or none, or runs an older binary; see raftkv help security"
+	case RefusedPlaintext:
+		return e.Addr + " runs an older binary, which cannot receive the cluster secret: start it with the version that the members run"
 	case RefusedForeign:
 		return fmt.Sprintf("%s is not the Raft address of a RaftKV node", e.Addr)
 	}

@@ -4,12 +4,21 @@ import (
 	"context"
 	"net"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/secret"
 )
 
 // CallGroup calls whichever node listens at addr (host:port), in any cluster. Unlike CallAddr, it keeps the
 // connection and allows large messages. The handler must be registered with HandleGroups. Errors are as for
 // Call.
 func (t *Transport) CallGroup(ctx context.Context, addr string, k Kind, req []byte) ([]byte, error) {
+	if o := secret.OptionsOf(ctx); o != (secret.DialOptions{}) {
+		l, err := t.dial(ctx, dialRequest{addr: addr, stream: streamGroup, options: o})
+		if err != nil {
+			return nil, err
+		}
+		return callOnce(ctx, l, k, req)
+	}
 	use := t.groupCalls.acquire(addr)
 	defer t.groupCalls.release(use)
 	return t.groupCalls.call(ctx, addr, k, req)
@@ -82,7 +91,7 @@ func newGroupPool(t *Transport) groupPool {
 		node: &t.localNode, limits: &t.limits, peers: map[string]*peer{},
 		resolve: func(addr string) (string, bool) { return addr, true },
 		dial: func(ctx context.Context, r dialRequest) (*link, error) {
-			return t.dial(ctx, dialRequest{addr: r.addr, stream: streamGroup})
+			return t.dial(ctx, dialRequest{addr: r.addr, stream: streamGroup, pooled: true})
 		},
 	}}
 }

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -51,7 +52,11 @@ type hello struct {
 	instance uint64
 	peer     Peer
 	dir      string // UUID of the sender's data directory
+	nonce    string // "" from a binary that cannot answer a challenge
+	wants    uint8  // see wantProof
 }
+
+func newNonce() string { return rand.Text() }
 
 // checkID rejects a node ID that the handshake cannot encode.
 func checkID(id string) error {
@@ -68,6 +73,9 @@ func (h *hello) append(b []byte) ([]byte, error) {
 	body, err := appendStrings(body, h.receiver, h.peer.ID, h.peer.Cluster, h.peer.Addr, h.dir)
 	if err != nil {
 		return nil, err
+	}
+	if h.nonce != "" {
+		body = append(append(append(body, byte(len(h.nonce))), h.nonce...), h.wants)
 	}
 	b = append(append(b, magic...), h.version)
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(body)))
@@ -97,6 +105,9 @@ func readHello(r io.Reader) (h hello, err error) {
 	h.receiver = d.string()
 	h.peer = d.peer()
 	h.dir = d.optionalString()
+	if h.nonce = d.optionalString(); h.nonce != "" {
+		h.wants = d.Byte()
+	}
 	if d.Err() != nil {
 		return h, errUnknownProtocol
 	}
@@ -111,6 +122,7 @@ type helloReply struct {
 	peer     Peer
 	dir      string // UUID of the sender's data directory
 	features uint8  // 0 from older versions
+	auth     string // the nonce of a challenge, or the confirmation of the client's proof
 }
 
 // featureSummaries indicates that the server accepts kindSummary on a Raft stream.
@@ -122,8 +134,11 @@ func (a *helloReply) append(b []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if a.features != 0 {
+	if a.features != 0 || a.auth != "" {
 		body = append(body, a.features)
+	}
+	if a.auth != "" {
+		body = append(append(body, byte(len(a.auth))), a.auth...)
 	}
 	b = append(append(b, magic...), a.version, byte(a.refusal))
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(body)))
@@ -150,6 +165,7 @@ func readHelloReply(r io.Reader) (a helloReply, err error) {
 	if a.dir = d.optionalString(); d.Len() > 0 {
 		a.features = d.Byte()
 	}
+	a.auth = d.optionalString()
 	if d.Err() != nil {
 		return a, errUnknownProtocol
 	}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
@@ -21,7 +22,11 @@ type link struct {
 	wrongDir bool     // dir does not belong to the peer's node ID
 	self     Identity // the identity this node sent
 	dialed   string   // address dialed; "" for an inbound connection
+	pooled   bool     // an outbound group stream that is kept for later calls
 	dead     atomic.Bool
+
+	credentials
+	renewed atomic.Pointer[secret.Proof] // replaces credentials.first if set; see renew.go
 
 	// These fields apply to Raft streams; see History.
 	readsSummaries bool // the dialed peer accepts summaries
@@ -40,6 +45,14 @@ func (l *link) Close() error {
 	return err
 }
 
+// proof returns what the peer has proved.
+func (l *link) proof() secret.Proof {
+	if p := l.renewed.Load(); p != nil {
+		return *p
+	}
+	return l.first
+}
+
 // fromMember reports whether l is an inbound connection from a cluster member.
 func (l *link) fromMember() bool {
 	return l.dialed == "" && l.stream.forMembers() && !l.wrongDir && l.isCurrent()
@@ -54,8 +67,9 @@ func (l *link) isCurrent() bool {
 type linkRegistry struct {
 	node     *localNode
 	limits   *limits
-	raftOpen func() bool        // reports whether Raft streams are served; called with node.mu held
-	open     map[*link]struct{} // guarded by node.mu
+	raftOpen func() bool           // reports whether Raft streams are served; called with node.mu held
+	access   func() *secret.Access // called with node.mu held
+	open     map[*link]struct{}    // guarded by node.mu
 }
 
 // add registers l, or returns the reason for refusing it, such as an identity change since the
@@ -64,6 +78,8 @@ func (r *linkRegistry) add(l *link) Refusal {
 	r.node.mu.Lock()
 	defer r.node.mu.Unlock()
 	switch {
+	case isOutdated(r.access(), l): // the secrets have changed during the handshake
+		return RefusedSecret
 	case l.stream.forMembers() && r.node.self != l.self:
 		return RefusedCluster
 	case l.stream == streamRaft && !l.isCurrent():
@@ -117,11 +133,15 @@ func (r *linkRegistry) hasInboundLocked(id string) bool {
 	return false
 }
 
-func (r *linkRegistry) closeIf(match func(*link) bool) {
+// matching returns the connections for which match returns true. It calls match with node.mu held.
+func (r *linkRegistry) matching(match func(*link) bool) []*link {
 	r.node.mu.Lock()
-	found := slices.DeleteFunc(slices.Collect(maps.Keys(r.open)), func(l *link) bool { return !match(l) })
-	r.node.mu.Unlock()
-	for _, l := range found {
+	defer r.node.mu.Unlock()
+	return slices.DeleteFunc(slices.Collect(maps.Keys(r.open)), func(l *link) bool { return !match(l) })
+}
+
+func (r *linkRegistry) closeIf(match func(*link) bool) {
+	for _, l := range r.matching(match) {
 		l.Close()
 	}
 }

@@ -1,13 +1,16 @@
 package transport
 
 import (
+	"bytes"
 	"errors"
+	"io"
 	"net"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/resp/rawconn"
 )
@@ -79,8 +82,14 @@ func (t *Transport) serveConn(accepted net.Conn) {
 	accepted.SetDeadline(time.Now().Add(t.limits.handshake))
 	c, err := t.tls.server(accepted)
 	var h hello
+	var transcript bytes.Buffer
 	if err == nil {
-		h, err = readHello(c)
+		h, err = readHello(io.TeeReader(c, &transcript))
+	}
+	var proved credentials
+	access := t.access()
+	if err == nil {
+		c, proved, err = t.authenticate(c, access, h, transcript.Bytes())
 	}
 	if err != nil {
 		// Log at debug level so that unauthenticated peers cannot fill the disk. The connection
@@ -88,16 +97,28 @@ func (t *Transport) serveConn(accepted net.Conn) {
 		t.log.Debug("handshake failed", "remote", c.RemoteAddr(), "error", err)
 		t.tls.reportFailure(c, err)
 	}
-	if !t.acceptor.endHandshake(accepted) || err != nil {
+	unproved := err == nil && !opens(access, streamIntro, proved.first.Kind)
+	if unproved {
+		t.refuseUnproved(c, access, h)
+	}
+	if !t.acceptor.endHandshake(accepted) || err != nil || unproved {
 		c.Close()
 		return
 	}
+	t.serveAuthenticated(c, access, h, proved)
+}
+
+// serveAuthenticated completes the handshake with a client that may learn this node's identity, and serves the stream.
+func (t *Transport) serveAuthenticated(c net.Conn, access *secret.Access, h hello, proved credentials) {
 	self := t.Identity()
-	l := &link{Conn: c, t: t, stream: h.stream, peer: h.peer, instance: h.instance, self: self, dir: h.dir, wrongDir: !t.cfg.ownsDir(h.peer.ID, h.dir)}
+	l := &link{Conn: c, t: t, stream: h.stream, peer: h.peer, instance: h.instance, self: self, dir: h.dir, wrongDir: !t.cfg.ownsDir(h.peer.ID, h.dir), credentials: proved}
 	reason := checkHello(h, self)
 	if reason == 0 && !t.tls.certAllows(c, h.peer.ID) {
 		reason = RefusedName
 		t.tls.warn("rejected a peer that shows the certificate of another node", c, "node", h.peer.ID)
+	}
+	if reason == 0 && !opens(access, h.stream, proved.first.Kind) {
+		reason = RefusedSecret
 	}
 	if reason == RefusedCluster && h.receiver == self.ID && t.cfg.OnClaimed != nil && t.tls.certAllows(c, h.peer.ID) {
 		t.cfg.OnClaimed(h.peer)
@@ -115,6 +136,7 @@ func (t *Transport) serveConn(accepted net.Conn) {
 		reason = t.links.add(l)
 	}
 	a := helloReply{version: protocolVersion, refusal: reason, instance: t.instance, peer: Peer{self.ID, self.Cluster, t.advertise}, dir: t.cfg.dir()}
+	a.auth = string(proved.binding.Confirmation(proved.first))
 	if l.stream == streamRaft {
 		a.features = featureSummaries
 	}

@@ -7,6 +7,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/secret"
 )
 
 // registration is the handler registered for a Kind.
@@ -58,7 +60,7 @@ var (
 
 // serveCalls serves calls until the connection closes, then waits for the handlers.
 func (t *Transport) serveCalls(l *link) {
-	ctx, cancel := context.WithCancel(t.ctx)
+	ctx, cancel := context.WithCancel(context.WithValue(t.ctx, proofKey{}, l))
 	s := &session{t: t, link: l, out: newOutbox(l.Conn), ctx: ctx, bounds: memberBounds, running: map[uint64]context.CancelFunc{}}
 	if l.stream == streamIntro {
 		s.bounds = introBounds
@@ -103,9 +105,14 @@ func (s *session) read() {
 
 // request starts a handler, or discards the body and responds with an error status.
 func (s *session) request(h header, r *bufio.Reader) error {
+	if !s.t.allows(s.link) {
+		return ErrMembersOnly
+	}
 	reg := s.t.handlers[h.code].Load()
 	status := uint8(statusOK)
 	switch {
+	case s.link.proof().Kind == secret.Token && Kind(h.code) != s.t.cfg.Auth.TokenKind:
+		status = statusMembersOnly
 	case s.link.stream == streamIntro && (reg == nil || !reg.intro), reg != nil && reg.group != (s.link.stream == streamGroup):
 		status = statusMembersOnly
 	case reg == nil:

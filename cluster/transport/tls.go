@@ -2,6 +2,8 @@ package transport
 
 import (
 	"context"
+	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -64,6 +66,44 @@ func (t *tlsLayer) server(c net.Conn) (net.Conn, error) {
 	return secureConn{s}, nil
 }
 
+// encrypt starts TLS on c, unless it is in use already. No certificate is verified: the proofs that follow are bound to
+// the session, and so authenticate it.
+func (t *tlsLayer) encrypt(c net.Conn, isClient bool) (net.Conn, error) {
+	if isEncrypted(c) {
+		return c, nil
+	}
+	cfg, err := anonymousTLS()
+	if err != nil {
+		return c, err
+	}
+	s := tls.Server(c, cfg)
+	if isClient {
+		s = tls.Client(c, cfg)
+	}
+	if err := s.HandshakeContext(t.ctx); err != nil {
+		return c, err
+	}
+	return secureConn{s}, nil
+}
+
+func isEncrypted(c net.Conn) bool {
+	_, ok := c.(secureConn)
+	return ok
+}
+
+// anonymousTLS returns the configuration of encrypt. TLS 1.3 needs a server certificate, so the process makes one up.
+var anonymousTLS = sync.OnceValues(func() (*tls.Config, error) {
+	public, private, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return nil, err
+	}
+	cert, err := x509.CreateCertificate(rand.Reader, new(x509.Certificate), new(x509.Certificate), public, private)
+	return &tls.Config{
+		Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: private}},
+		MinVersion:   tls.VersionTLS13, InsecureSkipVerify: true, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true,
+	}, err
+})
+
 // tlsError marks an error from the server TLS handshake.
 type tlsError struct{ error }
 
@@ -118,7 +158,7 @@ func remoteTLSAlert(err error) error {
 // certAllows reports whether the peer's certificate, if any, is valid for node id.
 func (t *tlsLayer) certAllows(c net.Conn, id string) bool {
 	s, ok := c.(secureConn)
-	if !ok {
+	if !ok || t.cfg == nil {
 		return true
 	}
 	named := t.cfg.NodeOf(s.ConnectionState().PeerCertificates[0])

@@ -4,8 +4,8 @@
 // the log or membership.
 //
 // Other packages name a node by its ID; only this package maps an ID to host:port, through
-// Config.Resolve. Every connection starts with a handshake that rejects other clusters and traffic
-// meant for another node.
+// Config.Resolve. Every connection starts with a handshake that authenticates the peer, and rejects
+// other clusters and traffic meant for another node.
 package transport
 
 import (
@@ -135,8 +135,9 @@ type Config struct {
 	OnVoteRequest func(id string, term uint64) (done func())
 	// OnDisconnect is called when the last inbound connection from a member closes; see HasInbound.
 	OnDisconnect func(id string)
-	// TLS secures all connections. Without it, anyone who can reach the port and knows the cluster
-	// UUID can act as a member.
+	// Auth decides which peers are accepted.
+	Auth Auth
+	// TLS secures all connections with the operator's certificates.
 	TLS *TLS
 	// Logger defaults to discarding all output.
 	Logger hclog.Logger
@@ -266,9 +267,10 @@ func New(cfg Config) (*Transport, error) {
 	node, raftOpen := &t.localNode, func() bool { return t.raft != nil && !t.raft.closed() }
 	t.acceptor = acceptor{node: node, limits: &t.limits, log: t.log, listener: ln, serve: t.serveConn}
 	t.tls = tlsLayer{ctx: t.ctx, cfg: cfg.TLS, log: t.log}
-	t.links = linkRegistry{node: node, limits: &t.limits, raftOpen: raftOpen, open: map[*link]struct{}{}}
+	t.links = linkRegistry{node: node, limits: &t.limits, raftOpen: raftOpen, access: t.access, open: map[*link]struct{}{}}
 	t.calls = callPool{node: node, limits: &t.limits, resolve: cfg.Resolve, dial: t.dial, peers: map[string]*peer{}}
 	t.groupCalls = newGroupPool(t)
+	t.Handle(kindRenew, true, t.handleRenew)
 	return t, nil
 }
 

@@ -18,7 +18,7 @@ import (
 const statusTimeout = 500 * time.Millisecond
 
 func raftCommands() []command {
-	return []command{declRaftAudit, declRaftBackup, declRaftDemote, declRaftDoctor, declRaftGroup(), declRaftHelp, declRaftInspect(), declRaftJoin, declRaftLeave, declRaftPromote(), declRaftRebuild, declRaftSnapshot, declRaftStatus, declRaftToken(), declRaftTransfer, declRaftUpgrade, declRaftWaitExport}
+	return []command{declRaftAudit, declRaftBackup, declRaftDemote, declRaftDoctor, declRaftGroup(), declRaftHelp, declRaftInspect(), declRaftJoin, declRaftLeave, declRaftPromote(), declRaftRebuild, declRaftRotateSecret, declRaftSnapshot, declRaftStatus, declRaftToken(), declRaftTransfer, declRaftUpgrade, declRaftWaitExport}
 }
 
 // raftFlags are the flags of commands that change the cluster.
@@ -112,6 +112,21 @@ func optionalID(args [][]byte) (string, error) {
 		return "", resp.Error("ERR the node id must not be empty")
 	}
 	return string(args[1]), nil
+}
+
+var declRaftRotateSecret = command{
+	Command: spec.Command{
+		Name: "RAFT.ROTATESECRET", Group: spec.RaftGroup, Flags: raftFlags, Since: "7.2.0", Cost: "O(N), where N is the number of nodes",
+		Summary: "Replaces the secret that the nodes of all groups prove to each other, so that the disks of removed nodes give no access. All nodes must be up.",
+	},
+	run: clusterWide(cmdRaftRotateSecret),
+}
+
+func cmdRaftRotateSecret(s caller, _ [][]byte, w *resp.Writer) error {
+	if s.shared.Groups == nil {
+		return errNoGroups
+	}
+	return s.awaitOK(w, s.shared.Groups.RotateSecret)
 }
 
 var declRaftSnapshot = command{

@@ -15,7 +15,7 @@ const (
 	whyRaftLog  = "nodes replicate through the Raft log, and replication to a Redis replica is not configurable"
 	whyGC       = "memory is always freed in the background"
 	whyLearner  = "only a node that joined as a learner never leads"
-	whyPeerTLS  = "nodes authenticate each other with TLS, not with a password"
+	whyPeerAuth = "a node joins its cluster with requirepass or --join-password, and then proves the cluster secret"
 )
 
 // translated lists the Translated settings, sorted by name.
@@ -86,8 +86,8 @@ var inert = []*Setting{
 	{Name: "list-compress-depth", Default: "0", Type: number(0, math.MaxInt32), SavesMemory: true,
 		Why: "lists are never compressed, and a long list of similar elements can be many times as large"},
 	{Name: "locale-collate", Type: text, rejects: allBut("", "C", "POSIX"), Why: "SORT ALPHA compares bytes"},
-	{Name: "masterauth", Alias: "primaryauth", Secret: true, Type: text, Why: whyPeerTLS},
-	{Name: "masteruser", Alias: "primaryuser", Type: text, Why: whyPeerTLS},
+	{Name: "masterauth", Alias: "primaryauth", Secret: true, Type: text, Why: whyPeerAuth},
+	{Name: "masteruser", Alias: "primaryuser", Type: text, Why: whyPeerAuth},
 	{Name: "max-new-connections-per-cycle", Default: "10", Type: number(1, 1000)},
 	{Name: "max-new-tls-connections-per-cycle", Default: "1", Type: number(1, 1000)},
 	{Name: "maxmemory-eviction-tenacity", Default: "10", Type: number(0, 100)},

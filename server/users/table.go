@@ -3,8 +3,10 @@ package users
 import (
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/internal/acl"
 )
@@ -26,6 +28,9 @@ type Table struct {
 
 	edits   *pendingEdits // nil if there are none
 	editing bool          // see IsEditing
+
+	findAdmins sync.Once
+	admins     []secret.Hash // caches Logins.Admins
 
 	defaultAccount atomic.Pointer[Account] // caches Default
 }

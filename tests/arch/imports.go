@@ -39,7 +39,7 @@ type rule struct {
 var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature", "fsm/search/schema", "fsm/search/schema/expr", "fsm/shard", "fsm/types/timeseries/config", "fsm/wire"}
 
 // sharedOutsideFSM lists the packages that any package above the state machine may import.
-var sharedOutsideFSM = []string{"cluster/sys/sleep", "cluster/keyring", "cluster/lease"}
+var sharedOutsideFSM = []string{"cluster/sys/sleep", "cluster/keyring", "cluster/lease", "cluster/secret"}
 
 // machineAPI lists the packages that complete the API of fsm. A package that may import fsm may import them too.
 var machineAPI = []string{"fsm/evict", "fsm/fieldset", "fsm/rdb/indexes", "fsm/rdb/rdbfile", "fsm/shard/guard"}
@@ -138,6 +138,7 @@ var rules = []rule{
 	{"cluster/internal/logadapter", nil},
 	{"cluster/keyring", nil},
 	{"cluster/lease", nil},
+	{"cluster/secret", nil},
 	{"cluster/logstore", []string{"cluster/sys/statfs", "cluster/sys/atomicfile", "cluster/sys/ticker", "cluster/sys/maxprocs", "cluster/sys/uring"}},
 	// The offline tools may query other nodes, but never start one.
 	{"cluster/offline", []string{"cluster/coldstore", "cluster/api", "cluster/sys/atomicfile", "cluster/datadir", "cluster/describe", "cluster/logstore", "cluster/sys/statfs", "cluster/poison", "cluster/transport", "fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp"}},

@@ -44,7 +44,7 @@ func (p port) String() string { return p.setting + " of " + p.node.ID }
 
 // peerPorts holds the checks of the ports that are not for clients, by setting. Any other port gets tryClientPort.
 var peerPorts = map[string]func(*testing.T, *observer, port){
-	"raft-addr": func(*testing.T, *observer, port) {}, // see raft_test.go
+	"raft-addr": tryRaftPort,
 }
 
 // TestEveryPortNeedsCredentials opens every port that a node declares, and tries every command and every HTTP route on

@@ -22,12 +22,17 @@ import (
 // the sender, receiver and cluster, followed by entries from a far-future term.
 type forgery struct{ id, receiver, cluster string }
 
-// hello returns the handshake; see cluster/transport/DESIGN.md.
-func (f forgery) hello() []byte {
-	body := []byte{1, 0}                                  // a Raft stream, group 0
+// hello returns the handshake of a Raft stream; see cluster/transport/DESIGN.md.
+func (f forgery) hello() []byte { return f.helloFor(1, false) }
+
+func (f forgery) helloFor(stream byte, answersChallenge bool) []byte {
+	body := []byte{stream, 0}                             // group 0
 	body = binary.LittleEndian.AppendUint64(body, 0x5eed) // sender instance
 	for _, s := range []string{f.receiver, f.id, f.cluster, "127.0.0.1:1", ""} {
 		body = append(append(body, byte(len(s))), s...)
+	}
+	if answersChallenge {
+		body = append(body, "\x05nonce\x00"...)
 	}
 	msg := append([]byte("RAFTKV\r\n"), 2)
 	msg = binary.LittleEndian.AppendUint16(msg, uint16(len(body)))
@@ -79,7 +84,7 @@ func connect(t *testing.T, addr string) net.Conn {
 }
 
 // refusals maps handshake rejection codes to descriptions; see package transport.
-var refusals = map[byte]string{2: "another cluster", 3: "another node is meant", 4: "the sender is this node itself", 11: "it speaks TLS", 13: "another node's certificate"}
+var refusals = map[byte]string{2: "another cluster", 3: "another node is meant", 4: "the sender is this node itself", 11: "it speaks TLS", 13: "another node's certificate", 20: "no cluster secret"}
 
 // responsePrefixLen is the offset of the code in a handshake response.
 const responsePrefixLen = len("RAFTKV\r\n\x02")
@@ -98,11 +103,11 @@ func handshakeResult(got []byte) string {
 	return fmt.Sprint("refuses: code ", got[responsePrefixLen])
 }
 
-// awaitForgedTerm waits until the leader has seen forgedTerm.
-func awaitForgedTerm(t *testing.T, w *observer) {
+// awaitForgedTerm waits until n has seen forgedTerm.
+func awaitForgedTerm(t *testing.T, n *proc.Node) {
 	t.Helper()
 	proc.Eventually(t, proc.Timeout, "the forged term counts", func() error {
-		s, err := w.leader.Status()
+		s, err := n.Status()
 		if err == nil && s.Term < forgedTerm {
 			err = fmt.Errorf("term %d", s.Term)
 		}
@@ -115,8 +120,8 @@ const (
 	onRaftTLS  = "Raft port, TLS"
 )
 
-// TestRaftPortWithoutTLS checks that a node rejects other clusters and protocol violations. Without
-// TLS it must trust any peer that knows the handshake details, hence --insecure-raft.
+// TestRaftPortWithoutTLS checks that a node rejects other clusters, protocol violations, and a peer that knows all but the
+// cluster secret.
 func TestRaftPortWithoutTLS(t *testing.T) {
 	t.Parallel()
 	c := proc.StartCluster(t, 3, longTimeouts...)
@@ -129,6 +134,7 @@ func TestRaftPortWithoutTLS(t *testing.T) {
 		{"forged entries, wrong cluster UUID", "refuses: another cluster", forgery{other.ID, w.leader.ID, "00000000-0000-4000-8000-000000000000"}},
 		{"forged entries, no cluster UUID", "refuses: another cluster", forgery{other.ID, w.leader.ID, ""}},
 		{"forged entries, for another node", "refuses: another node is meant", forgery{other.ID, "nodeX", w.status.ClusterID}},
+		{"forged entries, all of it right", "refuses: no cluster secret", forgery{other.ID, w.leader.ID, w.status.ClusterID}},
 		{"forged entries, as the leader itself", "refuses: the sender is this node itself", forgery{w.leader.ID, w.leader.ID, w.status.ClusterID}},
 	} {
 		w.attack(t, onRaftPort, try.name, func(t *testing.T) (string, string) {
@@ -143,10 +149,14 @@ func TestRaftPortWithoutTLS(t *testing.T) {
 		return sendGarbage(t, w.leader.Raft), "closed, or waits for more; says nothing of itself"
 	})
 	w.stop()
-	// Control: a correct forgery works. Otherwise the other cases would prove nothing.
-	forgery{other.ID, w.leader.ID, w.status.ClusterID}.attack(t, connect(t, w.leader.Raft))
-	awaitForgedTerm(t, w)
-	table.Add(onRaftPort, "forged entries, all of it right", "without TLS, to see that the forgery is one", "believed: only TLS helps, as --insecure-raft says", "moved", "–")
+	// Control: the forgery works on the previous release, which has no secret. Otherwise the other cases would prove nothing.
+	old := proc.NewNode(t, "old")
+	old.Binary = proc.BuildPrevious(t)
+	old.Start().WaitReady(proc.Timeout).MustDo("SET", "k", "v")
+	status, err := old.Status()
+	proc.Must(t, err)
+	forgery{"node2", old.ID, status.ClusterID}.attack(t, connect(t, old.Raft))
+	awaitForgedTerm(t, old)
 }
 
 // sendGarbage sends short and long invalid data and returns a description.
@@ -229,11 +239,15 @@ func TestForgedEntriesWithTLS(t *testing.T) {
 	w.attack(t, onRaftTLS, "raw bytes, plaintext", func(t *testing.T) (string, string) {
 		return sendGarbage(t, w.leader.Raft), "closes"
 	})
+	// Only this case gets past the checks of the certificate, which shows that those have refused the others.
+	w.attack(t, onRaftTLS, "forged entries, the stolen certificate of a node", func(t *testing.T) (string, string) {
+		got := handshakeResult(f.attack(t, dialTLS(a.client(t, other.ID))))
+		if want := "refuses: no cluster secret"; got != want {
+			t.Errorf("answered %q, want %q", got, want)
+		}
+		return fmt.Sprintf("AppendEntries of term %d", forgedTerm), got
+	})
 	w.stop()
-	// Control: the forgery works with the right certificate.
-	f.attack(t, dialTLS(a.client(t, other.ID)))
-	awaitForgedTerm(t, w)
-	table.Add(onRaftTLS, "forged entries, the stolen certificate of a node", "to see that the forgery is one", "believed: that is the node", "moved", "–")
 }
 
 // TestNodesWithWrongCertificatesDoNotJoin checks that the node logs the cause in one line and that

@@ -16,15 +16,19 @@ func TestJoinTokensCoverAllGroups(t *testing.T) {
 	t.Parallel()
 	home, g2 := twoGroups(t)
 	first := token(t, home)
-	refused(t, joiner(t, "node2", g2.Raft, ""), "a join token is needed")
+	withPassword := func(n *proc.Node) *proc.Node { // only such a node learns why its token is refused
+		n.Flags = append(n.Flags, "--requirepass", password)
+		return n
+	}
+	refused(t, withPassword(joiner(t, "node2", g2.Raft, "")), "a join token is needed")
 	if t.Failed() {
 		return
 	}
 	second := token(t, g2)
 	joiner(t, "node2", g2.Raft, first).Start().WaitReady(proc.Timeout)
-	refused(t, joiner(t, "node2", home.Raft, first), "used already")
+	refused(t, withPassword(joiner(t, "node2", home.Raft, first)), "used already")
 	joiner(t, "node2", home.Raft, second).Start().WaitReady(proc.Timeout)
-	refused(t, joiner(t, "node3", g2.Raft, second), "used already")
+	joiner(t, "node3", g2.Raft, second).Start().AwaitLog(t, "not admitted", "used already")
 	awaitReply(t, g2, "required:yes tokens:[]", "RAFT.TOKEN", "LIST")
 	awaitReply(t, g2, "OK", "RAFT.TOKEN", "OFF")
 	awaitReply(t, home, "required:no", "RAFT.TOKEN", "LIST")

@@ -17,6 +17,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -85,6 +86,13 @@ func (m *Admin) admit(ctx context.Context, r admission) error {
 // node is itself waiting to join, it accepts only nodes with which it is allowed to form a new
 // cluster.
 func (m *Admin) HandleJoin(ctx context.Context, r api.JoinRequest) error {
+	if proof := transport.ProofOf(ctx); proof.Kind != secret.ClusterSecret {
+		r.Proof = &proof
+	}
+	// The leader checks a forwarded request again, because the member may have had outdated users.
+	if r.Proof != nil && (r.Proof.Kind == secret.KnowsHash || !m.Trans.Admits(ctx, *r.Proof)) {
+		return api.Refusef("%s requires a login: set --join-password to the password of a user who may run RAFT.JOIN; see raftkv help security", m.State.ID)
+	}
 	if id := m.State.Identity(); id.State == datadir.Uninitialized && m.Lifecycle.shouldJoin(id) && !m.Lifecycle.mayBootstrapWith(r.ID) {
 		return &api.RefusedError{Reason: m.State.ID + " is itself waiting to join a cluster", Learner: m.Lifecycle.Learner}
 	}
@@ -231,11 +239,7 @@ func (m *Admin) Invite(ctx context.Context, r api.JoinRequest, known bool) (memb
 	if fresh {
 		cluster = id.UUID
 	}
-	former, _ := m.Machine.Departure(r.ID)
-	member, err = TopicInvitation.Call(ctx, rpc.ByAddr(m.Trans), r.Raft, Invitation{
-		Cluster: cluster, Inviter: m.State.ID, ID: r.ID, Known: known, Learner: r.Learner, Version: m.State.Version(),
-		Seeds: append(m.Book.Others(r.ID), m.Trans.Addr()), Incarnation: m.nextIncarnation(r.ID), FormerDir: former.Dir,
-	})
+	member, err = m.sendInvitation(ctx, r, cluster, known)
 	if fresh {
 		defer func() {
 			m.Lifecycle.mu.Lock()
@@ -244,9 +248,12 @@ func (m *Admin) Invite(ctx context.Context, r api.JoinRequest, known bool) (memb
 		}()
 	}
 	var refused *api.RefusedError
+	var handshake *transport.HandshakeError
 	switch {
 	case errors.As(err, &refused):
 		return member, err
+	case errors.As(err, &handshake) && handshake.Reason == transport.RefusedPlaintext:
+		return member, api.RefuseFinalf("%s runs an older version of raftkv, and the cluster is at %d: start it with the version that the members run", r.ID, m.State.Version())
 	case errors.Is(err, transport.ErrSelf):
 		return member, api.Refusef("the node at that address is %q, not %q", m.State.ID, r.ID)
 	case err != nil:
@@ -261,6 +268,21 @@ func (m *Admin) Invite(ctx context.Context, r api.JoinRequest, known bool) (memb
 		return member, api.Refusef("%s has joined another cluster meanwhile", m.State.ID)
 	}
 	return member, m.Leadership.AwaitServing(ctx)
+}
+
+// sendInvitation invites a node to the cluster with the given UUID. The node need not prove anything, because an
+// administrator or an accepted request has named its address.
+func (m *Admin) sendInvitation(ctx context.Context, r api.JoinRequest, cluster string, known bool) (system.Member, error) {
+	secrets, err := m.Lifecycle.secretsForInvitation()
+	if err != nil {
+		return system.Member{}, api.Refusef("%v", err)
+	}
+	ctx = secret.WithOptions(ctx, func(o *secret.DialOptions) { o.Outsider, o.Private, o.Token = true, secrets != nil, r.Token })
+	former, _ := m.Machine.Departure(r.ID)
+	return TopicInvitation.Call(ctx, rpc.ByAddr(m.Trans), r.Raft, Invitation{
+		Cluster: cluster, Inviter: m.State.ID, ID: r.ID, Known: known, Learner: r.Learner, Version: m.State.Version(), Secrets: secrets,
+		Seeds: append(m.Book.Others(r.ID), m.Trans.Addr()), Incarnation: m.nextIncarnation(r.ID), FormerDir: former.Dir,
+	})
 }
 
 // nextIncarnation returns the incarnation number for a node that reuses the ID of a removed member.

@@ -2,7 +2,9 @@ package membership
 
 import (
 	"context"
+	"net"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -32,6 +34,8 @@ type discovery struct {
 	// peers are the uninitialized nodes with which this node may bootstrap a cluster. The list is
 	// empty if another node should bootstrap it instead.
 	peers           atomic.Pointer[[]string]
+	unproved        atomic.Bool // a peer that could not prove anything has claimed this node since Listen last checked
+	warnUnproved    sync.Once
 	loggedDuplicate atomic.Bool // set after logging that another cluster has a member with this node's ID
 }
 
@@ -39,10 +43,25 @@ type discovery struct {
 // A node with a join list asks to join meanwhile, but does not bootstrap either.
 func (l *Lifecycle) Listen() {
 	if l.State.Identity().State == datadir.Uninitialized && !l.NewAddress {
-		sleep.For(l.Tasks.Ctx, ListenTime)
+		for sleep.For(l.Tasks.Ctx, ListenTime) && l.Discovery.unproved.Swap(false) && l.State.Identity().State == datadir.Uninitialized {
+		}
 	}
 	l.Discovery.Listened.Store(true)
 	l.State.Changed.Broadcast()
+}
+
+// ClaimedWithoutProof is called when a peer addresses this uninitialized node as a member, but does not know its
+// password. The peer may be of a cluster with another password or an older binary, so the node does not bootstrap
+// while such calls continue. The peer may also be anyone, so the node stores nothing and does not call it.
+func (l *Lifecycle) ClaimedWithoutProof(remote net.Addr) {
+	if l.Discovery.Listened.Load() {
+		return
+	}
+	l.Discovery.unproved.Store(true)
+	l.Discovery.warnUnproved.Do(func() {
+		l.Log.Warn("data directory is empty, and a peer that does not know this node's password lists it as a member; the node waits instead of bootstrapping; "+
+			"mount its disk, or start it with that cluster's password", "remote", remote)
+	})
 }
 
 // AwaitDiscovery waits until this node has decided whether to serve standalone or as part of a

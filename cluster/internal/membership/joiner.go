@@ -18,6 +18,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
@@ -175,6 +176,12 @@ func (j *Joiner) requestJoin(id datadir.Identity, addr string) (peer transport.P
 		ID: j.State.ID, Raft: j.Trans.Addr(), Learner: id.Learner || j.Lifecycle.Learner, Token: j.JoinToken,
 		Claimed: id.State == datadir.Uninitialized && j.learned(id, addr),
 	})
+	switch refused, ok := errors.AsType[*transport.HandshakeError](err); {
+	case ok && refused.Reason == transport.RefusedUnproved:
+		peer = transport.Peer{} // what it says of itself must not let this node bootstrap
+	case ok && refused.Reason == transport.RefusedLogin && j.JoinToken != "": // not final, because the peer may lag
+		err = api.Refusef("it requires a login, and the join token is unknown there, has expired or was used already")
+	}
 	return peer, err
 }
 
@@ -227,7 +234,7 @@ func (j *Joiner) warnIfJoinIgnored() {
 	}
 	for _, seed := range seedAddresses(j.Tasks.Ctx, j.JoinAddrs) {
 		ctx, cancel := context.WithTimeout(j.Tasks.Ctx, replica.RoundTimeout)
-		peer, _, err := j.Trans.CallAddr(ctx, seed, rpc.KindHello, []byte("{}"))
+		peer, _, err := j.Trans.CallAddr(secret.ToOutsider(ctx), seed, rpc.KindHello, []byte("{}"))
 		cancel()
 		if err == nil && peer.Cluster != "" && peer.Cluster != id.Cluster {
 			j.Log.Warn("--join has no effect: this node already has a cluster of its own; to join the other one, start it with an empty --data-dir and another --node-id",

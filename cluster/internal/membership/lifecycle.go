@@ -1,9 +1,10 @@
 // Package membership bootstraps clusters, adds and removes members, and raises the cluster version.
-// Lifecycle and Joiner act for the local node; Admin, Tokens and Upgrader act on the leader. The
-// package does not handle client requests. See DESIGN.md.
+// Lifecycle, Joiner and Gatekeeper act for the local node; Admin, Tokens, Distributor and Upgrader act on the leader.
+// The package does not handle client requests. See DESIGN.md.
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -14,6 +15,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/keyring"
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -28,9 +31,9 @@ type Lifecycle struct {
 	Trans      *transport.Transport
 	Dir        *datadir.Dir
 	JoinAddrs  []string
-	Learner    bool // the node joins as a permanent learner, and never bootstraps
-	NewAddress bool // no peer can know this address, so Listen need not wait
-	Encrypts   bool // the node has an encryption key
+	Learner    bool             // the node joins as a permanent learner, and never bootstraps
+	NewAddress bool             // no peer can know this address, so Listen need not wait
+	Keys       *keyring.Keyring // nil without encryption
 
 	Disk      *replica.DiskHealth
 	Former    FormerCluster
@@ -196,7 +199,10 @@ func (l *Lifecycle) Bootstrap() error {
 	if err := l.checkBootstrap(); err != nil {
 		return err
 	}
-	id := l.Dir.Identity()
+	id, err := l.withInitialSecrets(l.Dir.Identity())
+	if err != nil {
+		return err
+	}
 	id.State, id.Cluster = datadir.Bootstrapper, id.UUID
 	if err := l.transition(id.WithVersion(l.State.InitialVersion)); err != nil {
 		return err
@@ -227,6 +233,8 @@ type Invitation struct {
 	Incarnation uint64 `json:",omitempty"`
 	// FormerDir is the directory of the last such node. Older binaries omit it.
 	FormerDir string `json:",omitempty"`
+	// Secrets is set if the cluster has a secret.
+	Secrets *secret.Set `json:",omitempty"`
 }
 
 // outdates reports whether a node that has accepted an earlier invitation needs a new incarnation. If its own is still
@@ -236,10 +244,15 @@ func (r Invitation) outdates(incarnation uint64) bool {
 }
 
 // AcceptInvitation durably commits this node to joining the inviter's cluster and never
-// bootstrapping its own. It is idempotent.
-func (l *Lifecycle) AcceptInvitation(r Invitation) (system.Member, error) {
+// bootstrapping its own. It is idempotent. proof is what the inviter has proved.
+func (l *Lifecycle) AcceptInvitation(r Invitation, proof secret.Proof) (system.Member, error) {
 	if err := l.State.CheckVersion(r.Version); err != nil {
 		return system.Member{}, err
+	}
+	if r.Secrets != nil {
+		if err := secret.Check(r.Secrets.Secrets); err != nil {
+			return system.Member{}, err
+		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -253,20 +266,12 @@ func (l *Lifecycle) AcceptInvitation(r Invitation) (system.Member, error) {
 		return system.Member{}, api.RefuseFinalf("%s already holds cluster %s; POST /join there", id.NodeID, id.Cluster)
 	case id.State == datadir.Left:
 		return system.Member{}, api.Refusef("%s has left this cluster; start it with a fresh --data-dir", id.NodeID)
-	case id.State == datadir.Joiner && r.outdates(id.Incarnation) && l.hasReceivedNothing(id):
-		// The previous join was canceled, or a failback has emptied the node, whose ID a removed member had.
-		id.Incarnation = r.Incarnation
-		if err := l.transition(id); err != nil {
-			return system.Member{}, err
-		}
-		l.invitations.Add(1)
-		return l.State.Self(), nil
 	case id.State == datadir.Bootstrapper || id.State == datadir.Joiner:
-		l.invitations.Add(1)
-		return l.State.Self(), nil
+		err := l.acceptAgain(r, proof)
+		return l.State.Self(), err
 	case r.Known:
 		return system.Member{}, api.RefuseFinalf("%s", lostDiskAdvice(r.ID, r.Version))
-	case l.Encrypts && r.Version < feature.Encryption:
+	case l.Keys != nil && r.Version < feature.Encryption:
 		return system.Member{}, api.RefuseFinalf("%s has an --encryption-key-file, but encryption needs cluster version %d, and the cluster is at %d: finalize with raftkv upgrade first (in a group that is not added yet, give every node a key), or start %[1]s without the key",
 			id.NodeID, feature.Encryption, r.Version)
 	case l.inviting != "" && (l.inviting != r.Inviter || id.NodeID < r.Inviter):
@@ -274,7 +279,11 @@ func (l *Lifecycle) AcceptInvitation(r Invitation) (system.Member, error) {
 	}
 	id.State, id.Cluster, id.Seeds, id.Learner, id.Inviter = datadir.Joiner, r.Cluster, r.Seeds, r.Learner, r.Inviter
 	id.Incarnation = r.Incarnation
-	if err := l.transition(id.WithVersion(r.Version)); err != nil {
+	id, err := id.WithSecrets(*cmp.Or(r.Secrets, new(secret.Set)), l.Keys)
+	if err == nil {
+		err = l.transition(id.WithVersion(r.Version))
+	}
+	if err != nil {
 		return system.Member{}, err
 	}
 	l.invitations.Add(1)
@@ -286,10 +295,28 @@ func (l *Lifecycle) AcceptInvitation(r Invitation) (system.Member, error) {
 	return l.State.Self(), nil
 }
 
+// acceptAgain accepts an invitation to the cluster that the node is in already. The caller must hold mu.
+func (l *Lifecycle) acceptAgain(r Invitation, proof secret.Proof) error {
+	// The node has missed a rotation: it was no member at the time, or its directory is an old copy.
+	if r.Secrets != nil && proof.Kind != secret.ClusterSecret {
+		if err := l.saveSecrets(l.Dir.Identity().WithVersion(r.Version), *r.Secrets); err != nil {
+			return err
+		}
+	}
+	// The previous join was canceled, or a failback has emptied the node, whose ID a removed member had.
+	if id := l.Dir.Identity(); id.State == datadir.Joiner && r.outdates(id.Incarnation) && hasReceivedNothing(id, l.State.Raft.Load()) {
+		id.Incarnation = r.Incarnation
+		if err := l.transition(id); err != nil {
+			return err
+		}
+	}
+	l.invitations.Add(1)
+	return nil
+}
+
 // hasReceivedNothing reports whether a joining node is still empty. One that has moved its data aside to join
 // has no inviter, and starts with a term.
-func (l *Lifecycle) hasReceivedNothing(id datadir.Identity) bool {
-	r := l.State.Raft.Load()
+func hasReceivedNothing(id datadir.Identity, r *replica.RaftNode) bool {
 	return r.HasNoState() || id.Inviter == "" && r.LastIndex() == 0
 }
 

@@ -4,6 +4,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -20,5 +21,6 @@ var (
 	TopicAnnounce       = rpc.NewTopic[system.Member, struct{}](rpc.KindAnnounce)
 	TopicRelay          = rpc.NewTopic[system.Member, struct{}](rpc.KindRelay)
 	TopicHello          = rpc.NewTopic[*struct{}, struct{}](rpc.KindHello)
+	TopicSecrets        = rpc.NewTopic[secret.Update, uint64](rpc.KindSecrets)
 	TopicPrepareVersion = rpc.NewTopic[uint64, struct{}](rpc.KindPrepareVersion)
 )

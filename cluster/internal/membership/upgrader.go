@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,6 +41,9 @@ type Upgrader struct {
 	Proposer   Proposer
 	ChangeMu   task.Mutex // serializes membership changes, transfers and upgrades
 
+	// CreateSecret is groups.Coordinator.CreateSecret.
+	CreateSecret func(context.Context) error
+
 	Auto bool // finalize upgrades without waiting for the operator
 
 	allowed atomic.Uint64 // see Allow
@@ -52,7 +56,7 @@ func (u *Upgrader) Run() {
 	unsaved := rate.Sometimes{Interval: time.Minute}
 	for u.Tasks.Ctx.Err() == nil {
 		u.Tasks.Ticker.Await(u.Tasks.Ctx, versionCheckInterval)
-		if err := u.Lifecycle.RequireVersion(u.Machine.Version()); err != nil {
+		if err := cmp.Or(u.Lifecycle.RequireVersion(u.Machine.Version()), u.Lifecycle.releaseProvisional()); err != nil {
 			unsaved.Do(func() {
 				u.Log.Warn("cannot save the cluster version in the data directory", "error", err)
 			})
@@ -80,7 +84,7 @@ func (u *Upgrader) Run() {
 func (u *Upgrader) Support(ctx context.Context) api.VersionSupport {
 	ctx, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
 	defer cancel()
-	ids := u.allMembers()
+	ids := allMembers(u.State)
 	all, errs := u.Peers.FetchAll(ctx, ids)
 	s := api.VersionSupport{Version: u.State.Version()}
 	for i, id := range ids {
@@ -125,6 +129,13 @@ func (u *Upgrader) RaiseOnce(ctx context.Context) (to uint64, blockers string, e
 	if to, blockers = u.commonVersion(ctx); to == 0 {
 		return 0, blockers, nil
 	}
+	needsSecret := func() bool { return to >= feature.ClusterSecret && u.Machine.Version() < feature.ClusterSecret }
+	hasSecret := needsSecret()
+	if hasSecret {
+		if err := u.CreateSecret(ctx); err != nil { // it takes ChangeMu
+			return 0, fmt.Sprintf("the cluster secret (%v)", err), nil
+		}
+	}
 	if err := u.ChangeMu.Lock(ctx); err != nil {
 		return 0, "", err
 	}
@@ -132,7 +143,7 @@ func (u *Upgrader) RaiseOnce(ctx context.Context) (to uint64, blockers string, e
 	if to, blockers = u.commonVersion(ctx); to == 0 {
 		return 0, blockers, nil
 	}
-	if _, ok := u.Leadership.Serving(); !ok {
+	if _, ok := u.Leadership.Serving(); !ok || needsSecret() && !hasSecret {
 		return 0, "", nil
 	}
 	if blockers = u.prepare(ctx, to); blockers != "" {
@@ -180,7 +191,7 @@ func (u *Upgrader) prepare(ctx context.Context, to uint64) (failed string) {
 	if to < feature.RecordedVersion {
 		return ""
 	}
-	for _, id := range u.allMembers() {
+	for _, id := range allMembers(u.State) {
 		var err error
 		if id == u.State.ID {
 			err = u.Lifecycle.RequireVersion(to)
@@ -207,12 +218,12 @@ func (u *Upgrader) commonVersion(ctx context.Context) (to uint64, blockers strin
 
 // allMembers returns the IDs in the configuration, plus those of members that are still being added
 // to it or removed from it.
-func (u *Upgrader) allMembers() []string {
+func allMembers(state *replica.State) []string {
 	var ids []string
-	for _, s := range u.State.Servers() {
+	for _, s := range state.Servers() {
 		ids = append(ids, string(s.ID))
 	}
-	for _, m := range u.Machine.Members() {
+	for _, m := range state.Machine.Members() {
 		ids = append(ids, m.ID)
 	}
 	slices.Sort(ids)

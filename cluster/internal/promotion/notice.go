@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
@@ -61,8 +62,8 @@ func (n *Notice) isLaterThan(own *system.Promotion) bool {
 	})
 }
 
-// HandleNotice retires this node, or makes it follow the promoted learner. The transport has authenticated
-// from as it does a member. A notice for another node or cluster has no effect, so it cannot be replayed
+// HandleNotice retires this node, or makes it follow the promoted learner. The transport has accepted
+// from as it does a node that joins. A notice for another node or cluster has no effect, so it cannot be replayed
 // once the node has moved on.
 func (p *Promoter) HandleNotice(from transport.Peer, n Notice) (retired bool, err error) {
 	id, own := p.Replica.Identity(), p.Machine.Promotion()
@@ -139,7 +140,7 @@ func (n *Notifier) notify(m system.OldMember) {
 	done := hasBecome(m, self) // a node cannot call itself
 	if !done {
 		notice := n.noticeFor(m)
-		retired, err = TopicNotice.Call(ctx, rpc.ByAddrInto(n.Trans, &peer), m.Raft, notice)
+		retired, err = TopicNotice.Call(secret.ToOutsider(ctx), rpc.ByAddrInto(n.Trans, &peer), m.Raft, notice)
 		joined := peer.Cluster == n.Machine.ClusterID() && (notice.To.NewDir == "" || n.hasFinalRole(m.ID))
 		done = err == nil && peer.ID == m.ID && (retired || joined)
 	}

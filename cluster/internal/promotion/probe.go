@@ -76,7 +76,7 @@ func (p *Promoter) probe(ctx context.Context) (found probe) {
 func (p *Promoter) answers(ctx context.Context, m *api.PromotionMember) bool {
 	peer, err := p.Trans.Identify(ctx, m.Raft)
 	if refused, ok := errors.AsType[*transport.HandshakeError](err); ok && peer.ID == "" {
-		return refused.Reason != transport.RefusedForeign // such as an expired certificate
+		return refused.Reason != transport.RefusedForeign && refused.Reason != transport.RefusedLoginEmpty // such as an expired certificate
 	}
 	switch {
 	case peer.ID != m.ID:

@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -101,7 +102,7 @@ func (w *Watcher) Rivals() (all []api.Rival) {
 	return all
 }
 
-// HandleInquiry describes this node. The transport has authenticated from as it does a member.
+// HandleInquiry describes this node. The transport has accepted from as it does a node that joins.
 func (w *Watcher) HandleInquiry(_ context.Context, from transport.Peer, q Inquiry) (InquiryReply, error) {
 	n := w.Notifier
 	id, branches := n.State.Identity(), n.Machine.Timeline().Branches
@@ -181,7 +182,7 @@ func (w *Watcher) end(addr string, rival *api.Rival) {
 // certain to be t, unless that node has data that no promotion has replaced.
 func (w *Watcher) inquire(t target, enforce bool) *api.Rival {
 	n := w.Notifier
-	ctx, cancel := context.WithTimeout(n.Tasks.Ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(secret.ToOutsider(n.Tasks.Ctx), probeTimeout)
 	defer cancel()
 	var peer transport.Peer
 	reply, err := TopicInquiry.Call(ctx, rpc.ByAddrInto(n.Trans, &peer), t.Raft, Inquiry{ID: t.ID, Group: w.group(), Claim: enforce})

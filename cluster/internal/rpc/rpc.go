@@ -12,7 +12,7 @@ import (
 )
 
 // RPC kinds. The values are part of the wire format. Kinds marked "open" are accepted from nodes
-// outside the cluster.
+// outside the cluster, once they have proved what its login requires.
 const (
 	KindTerm transport.Kind = iota + 1
 	KindReadIndex
@@ -50,6 +50,7 @@ const (
 	KindLogEntries    // requests entries from a voter while there is no leader
 	KindSnapshotChunk // fetches part of a voter's snapshot while there is no leader
 	KindInquiry       // open: asks what has become of a former member
+	KindSecrets       // a step of distributing the cluster secret
 
 	KindClock    transport.Kind = 100 // requests a node's wall clock or log time
 	KindEcho     transport.Kind = 101 // returns its request

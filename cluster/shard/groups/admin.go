@@ -19,8 +19,9 @@ import (
 // leader, and lifecycle.go does the background work.
 type admin struct {
 	*gossip
-	mu     task.Mutex // serializes changes
-	losses lossList
+	mu       task.Mutex // serializes changes
+	secretMu task.Mutex // keeps changes out while a secret is distributed; acquired after mu
+	losses   lossList
 }
 
 // Change implements api.Groups.
@@ -61,6 +62,10 @@ func (a *admin) handleChange(ctx context.Context, _ header, c api.GroupChange) (
 		return 0, err
 	}
 	defer a.mu.Unlock()
+	if err := a.secretMu.Lock(ctx); err != nil {
+		return 0, err
+	}
+	defer a.secretMu.Unlock()
 	if err := a.Replica.Barrier(ctx); err != nil {
 		return 0, err
 	}
@@ -184,6 +189,9 @@ func (a *admin) add(ctx context.Context, c api.GroupChange, next *shard.Map) err
 		next.Plan = rebalance(&next.Directory)
 	} else if err == nil {
 		err = a.replan(ctx, c, &next.Directory)
+	}
+	if err == nil && old.ID != r.ID {
+		err = a.shareWithNewGroup(ctx, c)
 	}
 	if err == nil {
 		err = a.raiseNewGroup(ctx, c, &r)

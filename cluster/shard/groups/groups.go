@@ -49,9 +49,10 @@ type Replica interface {
 type Config struct {
 	Replica  Replica
 	Upgrader Upgrader
+	Secrets  Secrets
 	Machine  *fsm.Machine
 	// Send passes a message to Serve on the node with the given Raft address. The error wraps
-	// api.ErrNotSent if Serve was not called.
+	// api.ErrNotSent if Serve was not called. Send must follow the secret.DialOptions of ctx.
 	Send func(ctx context.Context, addr string, message []byte) ([]byte, error)
 	Log  *slog.Logger
 	// AwaitsArchive, if set, reports whether the group's archive is about to get its base snapshot.
@@ -89,7 +90,7 @@ func New(cfg Config) *Coordinator {
 		messenger: m, gossip: g,
 		mover:  &mover{messenger: m, completing: task.NewMutex()},
 		target: &target{messenger: m, mu: task.NewMutex()},
-		admin:  &admin{gossip: g, mu: task.NewMutex()},
+		admin:  &admin{gossip: g, mu: task.NewMutex(), secretMu: task.NewMutex()},
 	}
 	handle(m, topicMap, anyGroup, g.handleMap)
 	handle(m, topicReport, anyGroup, c.handleReport)
@@ -100,6 +101,8 @@ func New(cfg Config) *Coordinator {
 	handle(m, topicUpgrade, membersOnly, c.admin.handleUpgrade)
 	handle(m, topicSupport, membersOnly, c.admin.handleSupport)
 	handle(m, topicRaise, anyGroup, c.admin.handleRaise)
+	handle(m, topicSecrets, anyGroup, c.admin.handleSecrets)
+	handle(m, topicRotate, membersOnly, c.admin.handleRotate)
 	c.mover.gate = &gate{local: l, freezing: task.NewMutex()}
 	handle(m, topicHold, membersOnly, c.mover.gate.handleHold)
 	handle(m, topicStop, membersOnly, c.mover.gate.handleStop)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/lease"
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -174,10 +175,11 @@ func (m *messenger) callLeader(ctx context.Context, group string, h header, requ
 	return m.callNodes(ctx, d, h, request)
 }
 
-// at returns a function like callOnce for whichever group has a node at one of addrs.
+// at returns a function like callOnce for whichever group has a node at one of addrs. An operator has named them,
+// and the group may not have the cluster secret.
 func (m *messenger) at(addrs ...string) api.CallFunc {
 	return func(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		ctx, cancel := context.WithTimeout(secret.ToOutsider(ctx), callTimeout)
 		defer cancel()
 		return m.callNodes(ctx, &destination{name: group, addrs: addrs, next: addrs[0]}, header{Topic: topic}, request)
 	}

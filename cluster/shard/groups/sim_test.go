@@ -88,7 +88,7 @@ func (s *sim) start(name string) *simGroup {
 	g.term.Store(1)
 	g.knows.Store(feature.Newest)
 	g.headroom.Store(math.MaxInt64)
-	g.Coordinator = New(Config{Replica: g, Upgrader: g, Machine: fsm.New(), Send: s.send, Log: slog.New(slog.DiscardHandler), LeaderWait: time.Second})
+	g.Coordinator = New(Config{Replica: g, Upgrader: g, Secrets: new(simSecrets), Machine: fsm.New(), Send: s.send, Log: slog.New(slog.DiscardHandler), LeaderWait: time.Second})
 	g.resources.Store(new(api.Resources))
 	g.OnResources(func(context.Context) api.Resources { return *g.resources.Load() })
 	cmds := []entry.Command{system.ClusterInit(fmt.Sprint("id-", len(s.groups))), system.ClusterVersion(s.version)}

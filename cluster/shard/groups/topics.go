@@ -2,6 +2,7 @@ package groups
 
 import (
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
@@ -18,6 +19,7 @@ var (
 	topicUsers   = newTopic[usersRequest, usersResponse]("lost-users") // whether a recovered home group has lost changes to the users
 	topicSupport = newTopic[struct{}, api.VersionSupport]("version-support")
 	topicRaise   = newTopic[uint64, struct{}]("raise-version")
+	topicSecrets = newTopic[secret.Update, uint64]("secrets") // see Secrets.Distribute
 )
 
 // The topics that the home group's leader answers.
@@ -25,6 +27,7 @@ var (
 	topicJoin    = newTopic[string, uint64]("join")            // a Raft address; returns the new revision
 	topicChange  = newTopic[api.GroupChange, uint64]("change") // returns the new revision
 	topicUpgrade = newTopic[bool, api.Upgrade]("upgrade")      // true for a dry run
+	topicRotate  = newTopic[struct{}, struct{}]("rotate-secret")
 )
 
 // topicPackedSurvey is topicSurvey for a group that accepts packed tables.

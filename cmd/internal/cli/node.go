@@ -244,7 +244,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	p.certs.verifyWithPeers(ctx, p.node, p.cfg.RaftAdvertise)
 	// Log warnings only now, so that a failed start prints a single line.
 	if p.cfg.RaftIsExposed() {
-		p.log.Warn("the Raft port is exposed to other machines without TLS: anyone who can reach it can join the cluster and read or modify all data (--insecure-raft yes)", "raft", p.cfg.RaftAddr)
+		p.log.Warn("the Raft port is exposed to other machines without TLS: unless the cluster requires a login, anyone who can reach it can join the cluster and read or modify all data (--insecure-raft yes)", "raft", p.cfg.RaftAddr)
 	}
 	for _, warning := range p.cfg.Warnings {
 		p.log.Warn(warning)
@@ -275,6 +275,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		startup.Directory.Reopened = p.restarted.happened
 		if err = p.server.Configure(startup); err == nil {
 			p.node.SetRequiresLogin(p.server.RequiresLogin())
+			p.node.SetLogins(p.server.Logins)
 			err = p.startAndServe()
 		}
 	}

@@ -39,6 +39,7 @@ func (p *process) openNode() (err error) {
 		DiskReserve:   int64(p.cfg.DiskReserve), AuditInterval: p.cfg.AuditInterval,
 		LogStore: logstore.Kind(p.cfg.LogStore), Keys: p.keys, Network: cluster.Network(p.cfg.Network),
 		TLS: p.certs.raftTLS(), JoinToken: string(p.cfg.JoinToken), Group: p.cfg.Group, Home: p.cfg.Home,
+		JoinPassword: string(p.cfg.JoinPassword), Passwords: p.cfg.Passwords(),
 		AutoUpgrade:   p.cfg.AutoUpgrade,
 		SwitchFailure: p.restarted.failure, CheckSwitch: p.switcher().Check,
 		LeaderPriority: int(p.cfg.LeaderPriority), RetryEntry: p.cfg.RetryEntry, Tap: p.backups.tap(), OwnsProcess: true, DescribeClient: func(id int64) string { return p.server.DescribeClient(id) },

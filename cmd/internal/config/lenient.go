@@ -118,7 +118,7 @@ func (c *Config) trimSecrets() error {
 	for _, s := range []struct {
 		name  string
 		value *Secret
-	}{{"requirepass", &c.RequirePass}, {"join-token", &c.JoinToken}} {
+	}{{"requirepass", &c.RequirePass}, {"join-password", &c.JoinPassword}, {"join-token", &c.JoinToken}} {
 		switch trimmed := Secret(strings.TrimRight(string(*s.value), "\r\n")); {
 		case trimmed == *s.value:
 		case trimmed == "":

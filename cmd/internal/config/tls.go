@@ -1,12 +1,30 @@
 package config
 
+import "strings"
+
 // TLS holds the settings for encryption and join authorization. Settings that share a name with a
 // Redis setting behave as in Redis, except that a port with a certificate accepts only TLS.
 type TLS struct {
 	TLSPaths
 	TLSAuthClients string `setting:"tls-auth-clients"`
-	InsecureRaft   string `group:"tls" enum:"yes,no" default:"no" help:"With yes, allow a non-loopback --raft-addr without TLS. Anyone who can reach the Raft port can then join the cluster."`
+	InsecureRaft   string `group:"tls" enum:"yes,no" default:"no" help:"With yes, allow a non-loopback --raft-addr without TLS. Unless the cluster requires a login, anyone who can reach the Raft port can then join it."`
+	JoinPassword   Secret `group:"tls" placeholder:"PASSWORD" help:"Password of a user who may run RAFT.JOIN, with which a new node or group joins a cluster that requires a login. Not needed if --requirepass or --aclfile has such a password."`
 	JoinToken      Secret `group:"tls" placeholder:"TOKEN" help:"Single-use token for --join, created by RAFT.TOKEN CREATE on a member. Prefer --join-token-file, the environment or the config file: other local users can see a flag for a moment when the node starts."`
+}
+
+// Passwords returns the users' passwords that the configuration has as text.
+func (c *Config) Passwords() (all []string) {
+	if c.RequirePass != "" {
+		all = append(all, string(c.RequirePass))
+	}
+	for _, d := range c.Redis.Users {
+		for _, rule := range d.Args[1:] {
+			if text, ok := strings.CutPrefix(rule, ">"); ok {
+				all = append(all, text)
+			}
+		}
+	}
+	return all
 }
 
 // TLSPaths holds the settings that name certificate and key files.

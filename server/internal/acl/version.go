@@ -24,7 +24,8 @@ var minVersions = map[string]uint64{
 	"raft.group": 12, "raft.group|cancel": 13, "raft.inspect|encryption": 13, "raft.upgrade": 13,
 	"raft.deldocs": 13, "raft.demote": 13, "raft.promote": 13,
 	"-hotkeys|get": 13, "-hotkeys|help": 13, "-hotkeys|reset": 13, "-hotkeys|start": 13, "-hotkeys|stop": 13,
-	"backup": 15, "blmovem": 15, "himport": 15, "lmovem": 15, "sdiffcard": 15, "sunioncard": 15,
+	"raft.rotatesecret": 16,
+	"backup":            15, "blmovem": 15, "himport": 15, "lmovem": 15, "sdiffcard": 15, "sunioncard": 15,
 	"ft.aliaslist": 15, "ts.nrange": 15, "ts.nrevrange": 15, "ts.querylabels": 15, "ts.read": 15,
 }
 
