@@ -43,6 +43,11 @@ func TestUsersAndSettingsChangeOnFullDisk(t *testing.T) {
 			if got, err := full.Client().ConfigGet(ctx, "move-retention").Result(); got["move-retention"] != "7" {
 				t.Errorf("CONFIG GET: got %v (%v), want 7", got, err)
 			}
+
+			full.Kill()
+			full.Start("--disk-reserve", "1000000gb", "--move-rate", "1mb")
+			full.AwaitLog(t, "edited configuration changes a setting", "move-rate")
+			awaitDiskFull(t, full, key)
 		})
 	}
 }

@@ -66,7 +66,5 @@ func TestNewerRuleNamesStayOutOfTheLogUntilFinalized(t *testing.T) {
 	if got := fmt.Sprint(old.MustDo("ACL", "LIST")); !strings.Contains(got, "+hlen +get") {
 		t.Errorf("the previous release has the users %s", got)
 	}
-	if got := fmt.Sprint(home.MustDo("ACL", "GETUSER", "app")); !strings.Contains(got, newerRules) {
-		t.Errorf("the node with the file has the user %s", got)
-	}
+	awaitReply(t, home, "OK", "ACL", "DRYRUN", "app", "SET", "k", "v")
 }
