@@ -26,8 +26,7 @@ x-settings: &settings
   RAFTKV_REQUIREPASS: ${RAFTKV_PASSWORD:?choose a password for the clients}
   RAFTKV_FOLLOWER_MODE: forward
   RAFTKV_RAFT_ADDR: 0.0.0.0:8000
-  # The Raft port is not published. But this machine and every container in this network can
-  # reach it, and read and change everything there.
+  # The Raft port has no certificates. It is not published, and a node needs the password to join.
   RAFTKV_INSECURE_RAFT: "yes"
 
 services:

@@ -114,7 +114,7 @@ func (c *Config) checkTLS() error {
 		}
 	}
 	if c.InsecureRaft != "yes" && c.RaftIsExposed() {
-		return Usagef("--raft-addr %s can be reached from other machines, and without TLS anyone who can reach it can join: set --tls-cert-file, --tls-key-file and --tls-ca-cert-file, or allow it with --insecure-raft yes", c.RaftAddr)
+		return Usagef("--raft-addr %s can be reached from other machines, and without TLS only a password keeps them from joining: set --tls-cert-file, --tls-key-file and --tls-ca-cert-file, or allow it with --insecure-raft yes", c.RaftAddr)
 	}
 	if c.JoinToken != "" && len(c.Join) == 0 {
 		return Usagef("--join is missing: --join-token requires it")

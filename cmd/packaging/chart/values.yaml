@@ -133,7 +133,7 @@ headlessAnnotations: {}
 # How long a terminating pod keeps running while the cluster would have no quorum without it.
 safeToStopWaitSeconds: 600
 
-# Lets only the nodes reach the Raft port. Without TLS nothing else protects it.
+# Lets only the nodes reach the Raft port. The password protects it too.
 networkPolicy: true
 # Others who may reach it, such as the nodes in another region: [{ipBlock: {cidr: 10.2.0.0/16}}]
 networkPolicyPeers: []

@@ -18,7 +18,7 @@ data-dir: /var/lib/raftkv/data
 #tls-cert-file: /etc/raftkv/node.crt
 #tls-key-file: /etc/raftkv/node.key
 
-# Or run without TLS. Then anyone who can reach the Raft port can read and change everything.
+# Or run without TLS. Then only requirepass keeps others from joining the cluster.
 #insecure-raft: yes
 
 # With forward, every node acts as a standalone Redis. Otherwise followers answer MOVED.
