@@ -26,19 +26,19 @@ func (s *Session) authorizeTransaction(t *pipeline.Transaction, watches bool) er
 		s.authorizeQueue(t)
 		return nil
 	}
-	last := len(t.Queue) - 1
-	for !revokes(t.Queue[last]) {
-		last--
+	early := 0
+	if !watches {
+		early = s.countEarly(t.Queue)
 	}
-	if watches || !s.canRevokeFirst(t.Queue[:last+1]) {
-		s.authorizeQueue(t)
-		return s.checkRevokesLast(t)
+	if early == 0 || s.checkRevokesLast(t.Queue[early:]) != nil {
+		s.authorizeQueue(t) // a write that is denied no longer counts as one
+		return s.checkRevokesLast(t.Queue)
 	}
 	s.batch.Flush()
 	if err := s.checkPlacement(t); err != nil {
 		return err
 	}
-	if err := s.revokeFirst(t, last); err != nil {
+	if err := s.revokeFirst(t, early); err != nil {
 		return err
 	}
 	if s.hasEnded() {
@@ -71,9 +71,9 @@ func runsFirst(q pipeline.Queued) bool {
 	return cmd != nil && (cmd.Revokes != nil || cmd.ReadsUsers)
 }
 
-// canRevokeFirst reports whether the revocations in queue can overtake its other commands without changing who runs
-// them, or whether they are allowed.
-func (s *Session) canRevokeFirst(queue []pipeline.Queued) bool {
+// countEarly returns the length of the longest prefix of queue that ends with a revocation, and whose revocations can
+// overtake its other commands without changing who runs them, or whether they are allowed.
+func (s *Session) countEarly(queue []pipeline.Queued) (early int) {
 	a := s.Account()
 	var overtaken []pipeline.Queued
 	allowsOvertaken := func(a *users.Account) bool {
@@ -81,28 +81,31 @@ func (s *Session) canRevokeFirst(queue []pipeline.Queued) bool {
 			return catalog.RunsScript(q.Decl) || a.Check(q.Decl, q.Args).Reason != acl.Allowed
 		})
 	}
-	for _, q := range queue {
+	for i, q := range queue {
 		switch cmd := sessionCommand(q); {
 		case q.Decl.Flags&spec.NoAuth != 0: // it may log in
-			return false
+			return early
 		case !runsFirst(q):
 			overtaken = append(overtaken, q)
 		case revokes(q) && cmd.Revokes(q.Args, a.Name):
 			next := q.Local.NextAccount(&q, a)
 			if len(overtaken) > 0 && (cmd.Predict == nil || !allowsOvertaken(a) || !allowsOvertaken(next)) {
-				return false
+				return early
 			}
 			a = next
 		}
+		if revokes(q) {
+			early = i + 1
+		}
 	}
-	return true
+	return early
 }
 
-// checkRevokesLast returns an error unless the revocations of t can run after its data commands. No write may follow
+// checkRevokesLast returns an error unless the revocations in queue can run after its data commands. No write may follow
 // them. A read may, if Predict tells how they change the client's own user, and no login comes in between.
-func (s *Session) checkRevokesLast(t *pipeline.Transaction) error {
+func (s *Session) checkRevokesLast(queue []pipeline.Queued) error {
 	revoked, predicted, user := false, true, s.Account()
-	for _, q := range t.Queue {
+	for _, q := range queue {
 		switch cmd := sessionCommand(q); {
 		case isData(q):
 			if revoked && (q.Decl.Kind == spec.Write || !predicted) {
@@ -137,10 +140,10 @@ func (s *Session) checkPlacement(t *pipeline.Transaction) error {
 	return nil
 }
 
-// revokeFirst runs the revocations of t, the last of which has index last, and keeps their replies for their turn. It
+// revokeFirst runs the revocations among the first early commands of t, and keeps their replies for their turn. It
 // stops if the cluster fails to carry one out.
-func (s *Session) revokeFirst(t *pipeline.Transaction, last int) error {
-	for i := range t.Queue[:last+1] {
+func (s *Session) revokeFirst(t *pipeline.Transaction, early int) error {
+	for i := range t.Queue[:early] {
 		q := &t.Queue[i]
 		if !runsFirst(*q) {
 			continue
