@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"io"
 	"io/fs"
 	"math"
 	"os"
@@ -74,8 +73,8 @@ func Read(path string, keys *keyring.Keyring) (Stored, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return Stored{}, nil
 	}
-	if keyring.IsEncrypted(text) {
-		text, err = Decrypt(keys, text)
+	if err == nil {
+		text, err = keys.Open(text)
 	}
 	var base usersJSON
 	if err == nil {
@@ -179,7 +178,7 @@ func (f *file) store(s Stored, final bool) error {
 func (f *file) rewrite(s Stored) error {
 	f.size = 0
 	text := usersJSON{Revision: s.Users.Rev(), OwnDefault: s.OwnDefault}.encode(s.Users.List())
-	text, err := Encrypt(f.keys, text)
+	text, err := f.keys.Seal(text)
 	if err == nil {
 		err = atomicfile.Write(f.path, text)
 	}
@@ -195,30 +194,6 @@ func (f *file) rewrite(s Stored) error {
 		f.content, f.size, f.appended, f.stale = s, len(text), 0, false
 	}
 	return err
-}
-
-// Encrypt returns the encrypted form of a small file, or text itself if keys is nil.
-func Encrypt(keys *keyring.Keyring, text []byte) ([]byte, error) {
-	if keys == nil {
-		return text, nil
-	}
-	var out bytes.Buffer
-	w, err := keys.Encrypt(&out)
-	if err != nil {
-		return nil, err
-	}
-	_, err = w.Write(text)
-	err = errors.Join(err, w.Close())
-	return out.Bytes(), err
-}
-
-// Decrypt is the inverse of Encrypt with keys.
-func Decrypt(keys *keyring.Keyring, sealed []byte) ([]byte, error) {
-	r, err := keys.Decrypt(bytes.NewReader(sealed))
-	if err != nil {
-		return nil, err
-	}
-	return io.ReadAll(r)
 }
 
 func appendTo(path string, line []byte) error {

@@ -7,7 +7,6 @@ import (
 	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 	"github.com/raftkv/raftkv/server/observe/diagnosis"
-	"github.com/raftkv/raftkv/server/users"
 )
 
 // Directory describes the node's data directory at the start.
@@ -46,8 +45,8 @@ type edit struct {
 // read returns the stored record, or nil and the reason.
 func (d Directory) read() (*localRecord, error) {
 	text, err := os.ReadFile(d.File)
-	if keyring.IsEncrypted(text) {
-		text, err = users.Decrypt(d.Keys, text)
+	if err == nil {
+		text, err = d.Keys.Open(text)
 	}
 	r := new(localRecord)
 	if err == nil {
@@ -60,7 +59,7 @@ func (d Directory) read() (*localRecord, error) {
 }
 
 func (d Directory) write(text []byte) error {
-	text, err := users.Encrypt(d.Keys, text)
+	text, err := d.Keys.Seal(text)
 	if err != nil {
 		return err
 	}
