@@ -15,6 +15,9 @@ import (
 
 var forwarding = []string{"--follower-mode", "forward"}
 
+// joinPassword lets a node join although its configuration gives no user a password.
+var joinPassword = []string{"--join-password", password}
+
 // nodeWith returns a forwarding node whose clients log in with the usual password, which an open node accepts too.
 func nodeWith(t *testing.T, id string, flags ...string) *proc.Node {
 	n := proc.NewNode(t, id, slices.Concat(forwarding, flags)...)
@@ -57,7 +60,7 @@ func restart(n *proc.Node, extra ...string) {
 
 func TestForgottenPassword(t *testing.T) {
 	t.Parallel()
-	closed, open, third := nodeWith(t, "node1", "--requirepass", password), nodeWith(t, "node2"), nodeWith(t, "node3")
+	closed, open, third := nodeWith(t, "node1", "--requirepass", password), nodeWith(t, "node2", joinPassword...), nodeWith(t, "node3", joinPassword...)
 	c := proc.StartClusterOf(t, closed, open, third)
 	awaitReply(t, open, "OK", "SET", "k", "v")
 	wantClosed(t, open)
@@ -86,7 +89,7 @@ func TestForgottenPassword(t *testing.T) {
 func TestForgottenACLFile(t *testing.T) {
 	t.Parallel()
 	file := writeACL(t, filepath.Join(t.TempDir(), "users.acl"), "user default on >"+password+" ~* &* +@all -flushall\n")
-	open, unrestricted := nodeWith(t, "node2"), nodeWith(t, "node3", "--requirepass", password)
+	open, unrestricted := nodeWith(t, "node2", joinPassword...), nodeWith(t, "node3", "--requirepass", password)
 	proc.StartClusterOf(t, nodeWith(t, "node1", "--aclfile", file), open, unrestricted)
 	wantClosed(t, open)
 	for _, n := range []*proc.Node{open, unrestricted} {
@@ -124,7 +127,7 @@ func TestPasswordRollsInAndOut(t *testing.T) {
 // The home group's leader gives the other groups a password that its own configuration lacks.
 func TestForgottenPasswordWithGroups(t *testing.T) {
 	t.Parallel()
-	closed, open := proc.NewNode(t, "node1", "--requirepass", password), proc.NewNode(t, "node2", "--leader-priority", "9")
+	closed, open := proc.NewNode(t, "node1", "--requirepass", password), proc.NewNode(t, "node2", append(joinPassword, "--leader-priority", "9")...)
 	closed.Password, open.Password = password, password
 	home := proc.StartClusterOf(t, closed, open)
 	awaitReply(t, open, "master", "ROLE")
