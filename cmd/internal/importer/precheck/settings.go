@@ -80,7 +80,7 @@ func (n *node) flags() (lines string) {
 		switch {
 		case value == "" || value == fallback || name == "requirepass" || strings.HasPrefix(name, "tls-"):
 			continue
-		case name == "log-format" || name == "protected-mode" || name == "enable-debug-command": // should not be copied blindly
+		case name == "log-format" || name == "protected-mode" || name == "enable-debug-command" || name == "hide-user-data-from-log": // should not be copied blindly
 			continue
 		case name == "logfile" || name == "pidfile": // the server still uses these files during the import
 			continue
