@@ -17,6 +17,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/secret"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -78,6 +79,29 @@ func testLeaderChecksTheProofOfAJoin(t *testing.T) {
 	eventually(t, "the leader refuses n4", func() bool { return log.count(leader.state.ID+" requires a login") > 0 })
 	if members := leader.Members(); len(members) != 3 || len(intruder.state.Identity().Secrets().Secrets) > 0 {
 		t.Errorf("the members are %v, and n4 has %d secrets", members, len(intruder.state.Identity().Secrets().Secrets))
+	}
+}
+
+// An old copy of a member must not take another member back to a retired secret.
+func TestInvitationWithAnOlderSecret(t *testing.T) { simulate(t, testInvitationWithAnOlderSecret) }
+func testInvitationWithAnOlderSecret(t *testing.T) {
+	nodes := trio(t)
+	member, old := nodes[2], nodes[0].distributor.Current()
+	must(t, leaderOf(t, nodes).Groups.RotateSecret(background(t)))
+	_, err := member.lifecycle.AcceptInvitation(membership.Invitation{Cluster: member.state.Identity().Cluster, Inviter: "n1", ID: "n3", Secrets: &old}, secret.Proof{})
+	if got := member.distributor.Current().Newest(); err == nil || secret.Compare(got, old.Newest()) <= 0 {
+		t.Errorf("got %v and generation %d, want a refusal and a generation above %d", err, got.Generation, old.Newest().Generation)
+	}
+}
+
+// A node that waits to join has no leader to ask for the tokens, and must not delay a handshake by trying.
+func TestEmptyNodeListsNoTokens(t *testing.T) { simulate(t, testEmptyNodeListsNoTokens) }
+func testEmptyNodeListsNoTokens(t *testing.T) {
+	a := newNode(t, "n1")
+	a.run(t, "n1", freeAddr())
+	began := time.Now()
+	if a.gatekeeper.TokenHashes(background(t)); time.Since(began) > 0 {
+		t.Errorf("it took %v of simulated time", time.Since(began))
 	}
 }
 

@@ -63,6 +63,9 @@ func (a *Access) Closed() bool {
 	return a.Required && (!a.Open || a.Unsure && !a.Empty)
 }
 
+// Encrypts reports whether all the node's connections must be encrypted.
+func (a *Access) Encrypts() bool { return a.Required && !a.Open }
+
 // DialOptions change the handshake of a call. Such a call has a connection of its own.
 type DialOptions struct {
 	// Outsider lets the call reach a node that need not belong to the cluster, and need not prove anything. The

@@ -74,7 +74,9 @@ func (a *Access) Offers(all bool, serverToken string) (offers []Offer) {
 	admins := a.admins()
 	isUnprivileged := func(text string) bool { return !slices.Contains(admins, sha256.Sum256([]byte(text))) }
 	add(Password, append([]string{a.JoinPassword}, slices.DeleteFunc(slices.Clone(a.Passwords), isUnprivileged)...)...)
-	add(Token, a.Token)
+	if a.Empty { // a member has spent its token
+		add(Token, a.Token)
+	}
 	for _, hash := range admins[:min(len(admins), maxOfKind)] {
 		offers = append(offers, Offer{Proof: Proof{KnowsHash, hash}})
 	}

@@ -58,6 +58,7 @@ type Step string
 
 // The steps.
 const (
+	Poll    Step = "poll"    // change nothing, but fail if a rotation must not begin
 	Add     Step = "add"     // store the secrets next to the present ones
 	Renew   Step = "renew"   // prove them for the open connections
 	Retire  Step = "retire"  // drop all older secrets, and the connections that depend on them
@@ -84,7 +85,7 @@ func (s Set) With(u Update) (Set, error) {
 	}
 	switch u.Step {
 	case Add:
-	case Renew:
+	case Poll, Renew:
 		return s, nil
 	case Retire:
 		next = Set{Secrets: notOlder(next.Secrets, u.Secrets[0]), Required: true}

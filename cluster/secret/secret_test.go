@@ -94,8 +94,9 @@ func TestProofs(t *testing.T) {
 		{"the longest password", Access{JoinPassword: long}, member, "", Password},
 		{"a password that is too long", Access{JoinPassword: long + "p"}, Access{Admins: hashes(long + "p")}, "", Nothing},
 		{"another password", Access{JoinPassword: "app"}, member, "", Nothing},
-		{"a token", Access{Token: "token"}, member, "", Token},
-		{"another token", Access{Token: "spent"}, member, "", Nothing},
+		{"a token", Access{Empty: true, Token: "token"}, member, "", Token},
+		{"a member's token", Access{Token: "token"}, member, "", Nothing},
+		{"another token", Access{Empty: true, Token: "spent"}, member, "", Nothing},
 		{"a hash, to a member", Access{Admins: hashes("admin")}, member, "", Nothing},
 		{"a hash, to an empty node", member, empty, "", KnowsHash},
 		{"the hash of the join password", Access{Admins: hashes("other admin")}, empty, "", KnowsHash},
@@ -148,7 +149,7 @@ func TestHashIsNoPassword(t *testing.T) {
 }
 
 func FuzzClaims(f *testing.F) {
-	f.Add(Binding{}.AppendClaims(nil, (&Access{Set: Initial(), JoinPassword: "guess", Token: "guess"}).Offers(true, "guess")))
+	f.Add(Binding{}.AppendClaims(nil, (&Access{Set: Initial(), Empty: true, JoinPassword: "guess", Token: "guess"}).Offers(true, "guess")))
 	server := Access{Set: Initial(), Empty: true, Admins: hashes("admin")}
 	f.Fuzz(func(t *testing.T, msg []byte) {
 		claims, _ := ReadClaims(bytes.NewReader(msg))

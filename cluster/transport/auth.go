@@ -111,9 +111,9 @@ func checkServer(c net.Conn, a *secret.Access, r dialRequest, p secret.Proof) Re
 // wants returns the value of hello.wants.
 func wants(a *secret.Access, s stream, o secret.DialOptions) uint8 {
 	switch {
-	case o.Private || a.Closed():
+	case o.Private || a.Encrypts():
 		return wantProof | wantEncryption
-	case s != streamIntro && len(a.Secrets) > 0:
+	case a.Closed(), s != streamIntro && len(a.Secrets) > 0:
 		return wantProof
 	}
 	return 0
@@ -161,7 +161,7 @@ func (t *Transport) authenticate(c net.Conn, a *secret.Access, h hello, encoded 
 		return c, cr, err
 	}
 	challenge := helloReply{version: protocolVersion, refusal: codeChallenge, auth: newNonce()}
-	if a.Closed() || h.wants&wantEncryption != 0 {
+	if a.Encrypts() || h.wants&wantEncryption != 0 {
 		challenge.features |= challengeEncrypts
 	}
 	if a.Empty {
@@ -181,7 +181,7 @@ func (t *Transport) authenticate(c net.Conn, a *secret.Access, h hello, encoded 
 	if err != nil {
 		return c, cr, err
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, t.limits.handshake)
+	ctx, cancel := context.WithTimeout(t.ctx, t.limits.handshake/2) // leaves time for the reply
 	defer cancel()
 	cr.first = cr.binding.Verify(claims, a, t.tokens(ctx))
 	return c, cr, nil

@@ -68,7 +68,7 @@ func testStreamsThatAProofOpens(t *testing.T) {
 		{"the password", closed, secret.Access{JoinPassword: "admin"}, joining},
 		{"another password", closed, secret.Access{JoinPassword: "app"}, none},
 		{"the password's hash", closed, secret.Access{Admins: admins("admin")}, none},
-		{"a token", closed, secret.Access{Token: "token"}, func(s stream) bool { return s == streamIntro }},
+		{"a token", closed, secret.Access{Empty: true, Token: "token"}, func(s stream) bool { return s == streamIntro }},
 		{"nothing, without a login", open, secret.Access{}, joining},
 		{"nothing, before the users are known", unsure, secret.Access{}, none},
 		{"nothing, before the cluster has a secret", secret.Access{Admins: admins("admin")}, secret.Access{}, all},
@@ -224,6 +224,18 @@ func (b *lockedBuffer) bytes() []byte {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return bytes.Clone(b.data)
+}
+
+// Encryption costs CPU time for as long as the connection lasts, so a brief doubt about the users must not start it.
+func TestNoEncryptionWithoutALogin(t *testing.T) { simulate(t, testNoEncryptionWithoutALogin) }
+func testNoEncryptionWithoutALogin(t *testing.T) {
+	b, unsure := newBook(), secret.Access{Set: secret.Initial(), Open: true, Unsure: true}
+	startGuarded(t, b, Identity{"node1", "X"}, unsure)
+	client := startGuarded(t, b, Identity{"node2", "X"}, unsure)
+	mustEcho(t, client.Transport, "node1")
+	if got, want := isEncrypted(client.calls.openCaller("node1").link.Conn), client.cfg.TLS != nil; got != want {
+		t.Errorf("encrypted is %t, want %t", got, want)
+	}
 }
 
 func TestRelaySeesNothing(t *testing.T) { simulate(t, testRelaySeesNothing) }

@@ -106,11 +106,11 @@ func (e *HandshakeError) Error() string {
 	case RefusedInstance:
 		return fmt.Sprintf("%s (node %s) or this process (node %s) is not yet known to be the only process of its node", e.Addr, e.Peer.ID, e.Self.ID)
 	case RefusedLogin, RefusedLoginEmpty:
-		return e.Addr + " requires a login: give both nodes the same --requirepass, or set --join-password to the password of a user who may run RAFT.JOIN; see raftkv help security"
+		return e.Addr + " requires a login: the node that joins needs the cluster's current password, or that of another user who may run RAFT.JOIN, in --requirepass or --join-password; see raftkv help security"
 	case RefusedUnsure:
 		return e.Addr + " does not know its cluster's users yet"
 	case RefusedSecret:
-		return e.Addr + " and this node do not have the same cluster secret: one belongs to another cluster, or was restored from a copy that is older than the secret; see raftkv help security"
+		return e.Addr + " and this node do not have the same cluster secret: one belongs to another cluster, was removed, or was restored from a copy that is older than the secret; see raftkv help security"
 	case RefusedUnproved:
 		return e.Addr + " has not proved that it knows this node's password or cluster secret: it has another password or none, or runs an older binary; see raftkv help security"
 	case RefusedPlaintext:

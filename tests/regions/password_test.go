@@ -13,7 +13,7 @@ func TestPromotionKeepsInheritedPassword(t *testing.T) {
 	t.Parallel()
 	east := proc.NewNode(t, "east1", "--requirepass", "secret")
 	east.SetPassword("secret")
-	west := addLearners(t, proc.StartClusterOf(t, east), 2)
+	west := addLearners(t, proc.StartClusterOf(t, east), 2, "--join-password", "secret")
 	kill(east)
 	wantTool(t, 0, "is replaced by", west, "promote", "--isolated", "--wait", "1m")
 	for _, n := range west {

@@ -147,7 +147,7 @@ func TestArchiveOfRehearsal(t *testing.T) {
 func TestRecordOfChanges(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := proc.StartCluster(t, 3, "--backup-to", dir, "--network", "wan")
+	c := proc.StartCluster(t, 3, "--backup-to", dir, "--network", "wan", "--hide-user-data-from-log", "no")
 	n, other := c.Leader(), c.Follower()
 	file := backUp(t, n)
 	awaitArchived(t, n)

@@ -95,6 +95,7 @@ func TestCertificateUserOnAJoiningNode(t *testing.T) {
 	leader := proc.StartClusterOf(t, a.node(t, "node1")).Leader()
 	leader.MustDo("ACL", "SETUSER", "app", "on", "~app:*", "+@all")
 	leader.MustDo("ACL", "SETUSER", "peer", "on", "~*", "+@all")
+	leader.MustDo("ACL", "SETUSER", "joiner", "on", ">"+password, "+raft.join")
 	a.sign(t, "peer", func(*x509.Certificate) {}) // a server certificate for only the leader's host
 	leader.Signal(syscall.SIGSTOP)
 	n := a.node(t, "node2", "--join", leader.Raft, "--tls-auth-clients-user", "CN", "--aclfile", aclFile(t, "app"), "--requirepass", password,

@@ -198,6 +198,32 @@ func TestCopyFromBeforeARotation(t *testing.T) {
 	stale.WaitReady(proc.Timeout)
 }
 
+// A home group that was recovered from such a copy gets back in with the password. The cluster then watches its lost
+// member, and keeps the secret that this takes.
+func TestHomeRecoveredFromBeforeARotation(t *testing.T) {
+	t.Parallel()
+	home := proc.StartClusterOf(t, nodeWithPassword(t, "node1"), nodeWithPassword(t, "node2"))
+	s := proc.ShardedOf(t, home, append([]string{"--requirepass", password}, longTimeouts...)...)
+	g2 := s.Add("g2", 1).Nodes[0]
+	s.WaitBalanced()
+	survivor, lost := home.Nodes[0], home.Nodes[1]
+	survivor.Term()
+	copied := proc.CopyDir(t, survivor.Dir)
+	survivor.Start().WaitReady(proc.Timeout)
+	s.Admin("RAFT.ROTATESECRET")
+	survivor.Kill()
+	lost.Kill()
+
+	survivor.Dir = copied
+	mustRun(t, "recover", "--yes", "--data-dir", copied)
+	survivor.Start()
+	awaitReply(t, survivor, "OK", "RAFT.GROUP", "ADD", "home", survivor.Raft)
+	awaitReply(t, g2, "OK", "CONFIG", "SET", "maxmemory", "1gb")
+	awaitReply(t, survivor, "RAFT.PROMOTE FORGET node2", "RAFT.ROTATESECRET")
+	s.Admin("RAFT.PROMOTE", "FORGET", "node2")
+	s.Admin("RAFT.ROTATESECRET")
+}
+
 // The cluster keeps serving while the nodes are replaced and the upgrade is finalized, and is closed from then on.
 func TestUpgradeCreatesTheSecret(t *testing.T) {
 	t.Parallel()

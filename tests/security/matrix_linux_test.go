@@ -148,7 +148,7 @@ func (m *matrix) revoke(n *proc.Node) {
 
 // outsider returns an unstarted node without a password, whose configuration has the callers' users as they were.
 func (m *matrix) outsider(flags ...string) *proc.Node {
-	n := proc.NewNode(m.t, "outsider", slices.Concat(matrixFlags, flags, []string{"--aclfile", aclFile(m.t, "rotated", "narrowed")})...)
+	n := proc.NewNode(m.t, "outsider", slices.Concat(matrixFlags, joinPassword, flags, []string{"--aclfile", aclFile(m.t, "rotated", "narrowed")})...)
 	n.Password = password
 	return n
 }

@@ -38,7 +38,7 @@ func tryRaftPort(t *testing.T, w *observer, p port) {
 		requests = append(binary.LittleEndian.AppendUint32(requests, 2), 1, byte(kind), 0, 0) // size, type, kind
 		requests = append(binary.LittleEndian.AppendUint64(requests, uint64(kind+1)), 0, 0, 0, 0, '{', '}')
 	}
-	guesses := clustersecret.Access{Set: clustersecret.Initial(), JoinPassword: "guess", Token: "guess"}
+	guesses := clustersecret.Access{Set: clustersecret.Initial(), Empty: true, JoinPassword: "guess", Token: "guess"}
 	claims := clustersecret.Binding{}.AppendClaims(nil, guesses.Offers(true, "guess"))
 	for stream := range 256 {
 		for _, answersChallenge := range []bool{false, true} {

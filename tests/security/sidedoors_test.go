@@ -85,7 +85,7 @@ func TestStatusReportsAnOpenMember(t *testing.T) {
 	t.Parallel()
 	closed, open := proc.NewNode(t, "node1", "--requirepass", password), proc.NewNode(t, "node2")
 	closed.Password, open.Password = password, password
-	closed.Flags, open.Flags = append(closed.Flags, longTimeouts...), slices.Clone(longTimeouts)
+	closed.Flags, open.Flags = append(closed.Flags, longTimeouts...), slices.Concat(joinPassword, longTimeouts)
 	proc.StartClusterOf(t, closed, open)
 	awaitReply(t, closed, "WARNING [users-differ] The configuration of node2 lacks the cluster's password", "RAFT.DOCTOR")
 	if got := fmt.Sprint(closed.MustDo("RAFT.DOCTOR", "JSON")); strings.Contains(got, `"digest"`) {
@@ -136,8 +136,9 @@ func TestRecoveryFromAnOpenMemberNeedsConfirmation(t *testing.T) {
 	t.Parallel()
 	open, closed := proc.NewNode(t, "node1", longTimeouts...), proc.NewNode(t, "node2", append([]string{"--requirepass", password}, longTimeouts...)...)
 	closed.Password = password
-	proc.StartClusterOf(t, open, closed)
-	awaitReply(t, closed, "[default]", "ACL", "USERS")
+	open.Start().WaitReady(proc.Timeout).MustDo("ACL", "SETUSER", "joiner", "on", ">"+password, "+raft.join")
+	proc.ClusterOf(t, open, closed.Start("--join", open.Raft)).WaitVoters(2)
+	awaitReply(t, closed, "[default joiner]", "ACL", "USERS")
 	open.Kill() // first, so that no election makes the other log newer
 	closed.Term()
 	if out, err := runTool(t, "recover", "--yes", "--data-dir", open.Dir, "--compare", closed.Dir); err == nil || !strings.Contains(out, "required a password, but") {

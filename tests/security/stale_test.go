@@ -115,7 +115,7 @@ func twoGroups(t *testing.T, g2Flags ...string) (home, g2 *proc.Node) {
 // recoverGroup gives the group of n a second voter, loses it, and recovers n, which stays stopped.
 func recoverGroup(t *testing.T, n *proc.Node) {
 	t.Helper()
-	lost := proc.NewNode(t, "lost", "--join", n.Raft)
+	lost := proc.NewNode(t, "lost", append(joinPassword, "--join", n.Raft)...)
 	lost.Password = password
 	proc.ClusterOf(t, n, lost.Start()).WaitVoters(2)
 	lost.Kill()

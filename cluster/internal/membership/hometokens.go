@@ -60,7 +60,7 @@ func (t *Tokens) dropInOtherGroups(ctx context.Context) {
 	wg.Wait()
 }
 
-// HandleGroup answers AskGroup on a leader. A group that is not listed may only make claims.
+// HandleGroup answers AskGroup on a leader. A group that is not listed may check tokens, but not change them.
 func (t *Tokens) HandleGroup(ctx context.Context, listed bool, request []byte) ([]byte, error) {
 	var r homeRequest
 	var response homeResponse
@@ -69,7 +69,7 @@ func (t *Tokens) HandleGroup(ctx context.Context, listed bool, request []byte) (
 	case err != nil:
 	case r.Claim != nil:
 		response, err = t.handleClaim(ctx, *r.Claim)
-	case !listed:
+	case r.Change != nil && !listed:
 		err = api.Refusef("run this command on a node of the home group")
 	case r.Change != nil:
 		err = t.HandleToken(ctx, *r.Change)

@@ -298,8 +298,12 @@ func (l *Lifecycle) AcceptInvitation(r Invitation, proof secret.Proof) (system.M
 // acceptAgain accepts an invitation to the cluster that the node is in already. The caller must hold mu.
 func (l *Lifecycle) acceptAgain(r Invitation, proof secret.Proof) error {
 	// The node has missed a rotation: it was no member at the time, or its directory is an old copy.
-	if r.Secrets != nil && proof.Kind != secret.ClusterSecret {
-		if err := l.saveSecrets(l.Dir.Identity().WithVersion(r.Version), *r.Secrets); err != nil {
+	if id := l.Dir.Identity(); r.Secrets != nil && proof.Kind != secret.ClusterSecret {
+		isEmpty := id.State == datadir.Joiner && hasReceivedNothing(id, l.State.Raft.Load())
+		if !isEmpty && secret.Compare(r.Secrets.Newest(), id.Secrets().Newest()) < 0 {
+			return api.RefuseFinalf("%s has a newer cluster secret than %s, which was removed or is an old copy", id.NodeID, r.Inviter)
+		}
+		if err := l.saveSecrets(id.WithVersion(r.Version), *r.Secrets); err != nil {
 			return err
 		}
 	}

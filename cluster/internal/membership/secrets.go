@@ -61,6 +61,9 @@ func (g *Gatekeeper) Access() *secret.Access {
 
 // TokenHashes implements transport.Auth.Tokens. Its result may be tokenListInterval old.
 func (g *Gatekeeper) TokenHashes(ctx context.Context) []secret.Hash {
+	if r := g.State.Raft.Load(); r == nil || r.HasNoState() { // it has no leader to ask
+		return nil
+	}
 	g.mu.Lock()
 	last, due := g.hashes, time.Since(g.listed) >= tokenListInterval
 	if due {
@@ -143,7 +146,10 @@ func (l *Lifecycle) HandleSecrets(ctx context.Context, u secret.Update) (newer u
 	if err := l.State.CheckVersion(feature.ClusterSecret); err != nil {
 		return 0, err
 	}
-	if u.Step == secret.Renew {
+	switch u.Step {
+	case secret.Poll:
+		return 0, nil
+	case secret.Renew:
 		l.Trans.Renew(ctx)
 		return 0, nil
 	}
@@ -194,8 +200,9 @@ func (d *Distributor) Distribute(ctx context.Context, u secret.Update) (newer ui
 	if _, err := d.Reader.LeaderBarrier(ctx); err != nil { // a deposed leader could miss a member
 		return 0, err
 	}
-	if err := d.checkNotices(u); err != nil {
-		return 0, err
+	if id := d.watchedNode(); id != "" && u.Step == secret.Poll {
+		return 0, api.Refusef("the former member %s may return as a second cluster, which this one could no longer detect or retire; "+
+			"let it join again, or run RAFT.PROMOTE FORGET %[1]s in its group", id)
 	}
 	ids := allMembers(d.State)
 	generations, errs := make([]uint64, len(ids)), make([]error, len(ids))
@@ -219,12 +226,17 @@ func (d *Distributor) send(ctx context.Context, id string, u secret.Update) (new
 	return newer, nil
 }
 
-// checkNotices refuses to replace the secret while the nodes of a replaced cluster have not retired. They accept their
-// notice only from a peer that has the secret, and would otherwise serve as a second cluster when they return.
-func (d *Distributor) checkNotices(u secret.Update) error {
-	have, pending := d.Current(), d.State.Machine.PendingNotices()
-	if len(pending) == 0 || !have.Required || len(u.Secrets) == 0 || secret.Compare(u.Secrets[0], have.Secrets[0]) <= 0 {
-		return nil
+// watchedNode returns the ID of a node that a promotion or recovery has left behind, or "". Package promotion keeps
+// calling such nodes, which answer only a peer that has their secret.
+func (d *Distributor) watchedNode() string {
+	m := d.State.Machine
+	if pending := m.PendingNotices(); len(pending) > 0 {
+		return pending[0].ID
 	}
-	return api.Refusef("node %s of the replaced cluster has not retired, and would no longer learn of the promotion; start it, or run RAFT.PROMOTE FORGET %[1]s", pending[0].ID)
+	for _, former := range m.Timeline().Former {
+		if _, returned := m.Member(former.ID); !returned {
+			return former.ID
+		}
+	}
+	return ""
 }

@@ -147,6 +147,9 @@ func (a *admin) readmitHome(ctx context.Context, c api.GroupChange, next *shard.
 	if c.Op != api.AddGroup || c.Name != shard.Home {
 		return a.errNotReadmitted()
 	}
+	if err := a.catchUpWithSecret(ctx); err != nil {
+		return fmt.Errorf("this group lacks the cluster secret, and cannot replace it: %w", err)
+	}
 	for next.Revision = 0; next.Revision != a.state().Revision; {
 		next.Directory = a.state().Directory
 		var failure error

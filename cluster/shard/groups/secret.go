@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/secret"
@@ -76,6 +77,9 @@ func (a *admin) handleRotate(ctx context.Context, _ header, _ struct{}) (none st
 	if s := a.state(); s.Status != shard.Active { // its directory may lack groups
 		return none, fmt.Errorf("group %s is %s", s.Self, s.Status)
 	}
+	if _, err := a.distribute(ctx, secret.Poll, a.Secrets.Current().Newest()); err != nil {
+		return none, err
+	}
 	// Finish an interrupted rotation first, so that repeated failures do not pile up secrets.
 	have := a.Secrets.Current()
 	if len(have.Secrets) > 1 {
@@ -85,7 +89,7 @@ func (a *admin) handleRotate(ctx context.Context, _ header, _ struct{}) (none st
 		err = a.shareNewest(ctx, secret.New(have.Newest().Generation+1))
 	}
 	if err != nil {
-		return none, fmt.Errorf("the old secret is still valid: %v", err)
+		return none, fmt.Errorf("the rotation is unfinished, so run it again: %v", err)
 	}
 	a.Log.Info("rotated the cluster secret")
 	return none, nil
@@ -105,19 +109,50 @@ func (a *admin) shareNewest(ctx context.Context, s secret.Secret) error {
 
 // share gives s to all nodes of all groups, and then retires the older secrets. Its result is as for Secrets.Distribute.
 func (a *admin) share(ctx context.Context, s secret.Secret) (newer uint64, err error) {
-	groups := a.state().Groups
 	for _, step := range []secret.Step{secret.Add, secret.Renew, secret.Retire} {
-		generations := make([]uint64, len(groups))
-		if failures := eachGroup(groups, func(i int) (err error) {
-			u := secret.Update{Step: step, Secrets: []secret.Secret{s}}
-			generations[i], err = topicSecrets.Call(secret.Private(ctx), a.callWithTimeout, groups[i].Name, u)
-			return err
-		}); failures != "" {
-			return 0, errors.New(failures)
+		found, err := a.distribute(ctx, step, s)
+		if err != nil {
+			return 0, err
 		}
-		newer = slices.Max(append(generations, newer))
+		newer = max(newer, found)
 	}
 	return newer, nil
+}
+
+// distribute makes all nodes of all groups take one step.
+func (a *admin) distribute(ctx context.Context, step secret.Step, s secret.Secret) (newer uint64, err error) {
+	groups := a.state().Groups
+	generations := make([]uint64, len(groups))
+	if failures := eachGroup(groups, func(i int) (err error) {
+		u := secret.Update{Step: step, Secrets: []secret.Secret{s}}
+		generations[i], err = topicSecrets.Call(secret.Private(ctx), a.callWithTimeout, groups[i].Name, u)
+		return err
+	}); failures != "" {
+		return 0, errors.New(failures)
+	}
+	return slices.Max(generations), nil
+}
+
+// catchUpWithSecret runs in a home group that was recovered, possibly from a copy that has missed a rotation. If another
+// group accepts only its password, it gives all groups a new secret. The caller must hold secretMu.
+func (a *admin) catchUpWithSecret(ctx context.Context) error {
+	byPassword := secret.ToOutsider(ctx)
+	answers := func(ctx context.Context, g shard.Group) bool {
+		_, err := topicReport.Call(ctx, a.callOnce, g.Name, reportRequest{})
+		return err == nil
+	}
+	have, groups := a.Secrets.Current(), a.state().Groups
+	var missed atomic.Bool
+	eachGroup(groups, func(i int) error {
+		if g := groups[i]; have.Required && g.Name != shard.Home && !answers(ctx, g) && answers(byPassword, g) {
+			missed.Store(true)
+		}
+		return nil
+	})
+	if !missed.Load() {
+		return nil
+	}
+	return a.shareNewest(byPassword, secret.New(have.Newest().Generation+1))
 }
 
 // shareWithNewGroup replaces the secrets of a group that is being added with the cluster's. The caller must hold
@@ -136,12 +171,8 @@ func (a *admin) shareWithNewGroup(ctx context.Context, c api.GroupChange) error 
 	return nil
 }
 
-// handleSecrets answers only the home group. A group that waits to be added answers any caller that the transport has
-// accepted.
-func (a *admin) handleSecrets(ctx context.Context, h header, u secret.Update) (newer uint64, err error) {
-	s := a.state()
-	if s.Status != shard.Waiting && s.Status != shard.Recovered && (h.From != shard.Home || !s.Has(h.From, h.FromID)) {
-		return 0, errUnknownGroup(s, h)
-	}
+// handleSecrets does not require the caller to be in the directory, which a waiting group lacks, and which does not list
+// a recovered home group yet. The transport has checked that the caller may administer the cluster.
+func (a *admin) handleSecrets(ctx context.Context, _ header, u secret.Update) (newer uint64, err error) {
 	return a.Secrets.Distribute(ctx, u)
 }

@@ -204,6 +204,8 @@ func (b *failback) invite(ctx context.Context, n *node) error {
 	switch {
 	case err == nil:
 		return nil
+	case strings.Contains(err.Error(), "requires a login"):
+		return fmt.Errorf("%s has an outdated cluster secret and password: restart it with the cluster's current password, and run this command again", n.name())
 	case strings.Contains(err.Error(), "cannot reach node"):
 		return waitingFor(restarting)
 	case !strings.Contains(err.Error(), "already holds cluster"):
