@@ -291,3 +291,17 @@ func TestOutdatedRecordIsNoEdit(t *testing.T) {
 	n.Start("--maxmemory", "2gb").WaitReady(proc.Timeout)
 	wantConfig(t, n, "maxmemory", fmt.Sprint(3<<30))
 }
+
+func TestRemovedFlagOpensOnlyWhatAnEditClosed(t *testing.T) {
+	t.Parallel()
+	n := nodeWith(t, "node1").Start().WaitReady(proc.Timeout)
+	restart(n, "--requirepass", password)
+	restart(n)
+	n.AwaitLog(t, "WARN", "opens the cluster")
+	for _, byCommand := range []string{password, "lost"} {
+		dialAs(t, n, "default", password).last("CONFIG SET requirepass " + byCommand)()
+		restart(n, "--requirepass", password)
+		restart(n)
+		wantClosed(t, n)
+	}
+}

@@ -81,10 +81,22 @@ func (t *Tracker) commit(ctx context.Context, edits map[string]edit) error {
 	if err := t.commitUsers(ctx, v, p.users); err != nil {
 		return err
 	}
+	if p.opens {
+		t.cfg.Log.Warn("the edited configuration opens the cluster: clients no longer need a password", "user", users.Default)
+	}
 	for _, item := range p.kept {
 		t.logKept(v, item)
 	}
 	clear(edits)
+	var markers []system.ConfigChange // a command may later set the same password again
+	for _, item := range p.lifted {
+		if v.hasRecords() {
+			markers = append(markers, v.closedMarker(item, ""))
+		}
+	}
+	if err := t.commitRecord(ctx, markers); err != nil {
+		return err
+	}
 	return t.cfg.Barrier(ctx)
 }
 

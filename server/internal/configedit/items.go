@@ -19,6 +19,8 @@ const (
 	permissionsItem = "permissions"
 	settingPrefix   = "setting "
 	userPrefix      = "user "
+	// closedPrefix and the name of a part of the default user form the name of a marker; see view.closedMarker.
+	closedPrefix = "closed "
 )
 
 // Configuration is what a node's flags and files say about the cluster's settings and users.

@@ -26,6 +26,8 @@ type plan struct {
 	settings []system.Value
 	users    []system.UserChange
 	kept     []string // items that were removed from the configuration, but stay in force
+	lifted   []string // parts of the default user that no longer restrict it
+	opens    bool     // the default user no longer needs a password
 }
 
 // hasRecords reports whether the cluster records its members' configurations. Until it does, an edit changes only what
@@ -74,6 +76,22 @@ func (v *view) user(name string) *acl.User {
 func (v *view) cameFromEdit(item string) bool {
 	d, stored := v.inForce(item)
 	return stored && d != "" && v.state.Configs().LastEdit(item).Digest == d
+}
+
+// closedByEdit reports whether configurations alone have restricted a part of the default user since it was last open.
+func (v *view) closedByEdit(item string) bool {
+	d, stored := v.inForce(item)
+	return stored && d != "" && v.state.Configs().LastEdit(closedPrefix+item).Digest == d
+}
+
+// closedMarker returns the change that tells closedByEdit about an edit that gives a part of the default user the digest
+// d. It must be called before the edit is committed. An edit that replaces a command's restriction has not closed
+// anything, so its marker matches no value.
+func (v *view) closedMarker(item, d string) system.ConfigChange {
+	if current, _ := v.inForce(item); d == "" || current != "" && !v.closedByEdit(item) {
+		d = "none"
+	}
+	return system.ConfigChange{Item: closedPrefix + item, Digest: d, Edited: true}
 }
 
 // assumedEdits returns the items that count as edited if the node does not know its earlier configuration. Those are
@@ -178,12 +196,16 @@ func (v *view) planDefaultUser(p *plan, edits map[string]edit) {
 	lifts := func(item string) bool { return userDigest(item, next) == "" && v.heldElsewhere(item) && !v.sharded }
 	if edited && (stored || !current.Locked() && !slices.ContainsFunc(itemsOf(users.Default), lifts)) {
 		p.users = append(p.users, v.users.Put(users.Default, next.Stored())...)
+		p.opens = next.Open() && !current.Open()
+		p.lifted = slices.DeleteFunc(itemsOf(users.Default), func(item string) bool {
+			return userDigest(item, next) != "" || userDigest(item, current.User) == ""
+		})
 	}
 }
 
 // mayLift reports whether a part of the default user that the configuration no longer restricts becomes open. A flag
-// that was forgotten on one node must not open the cluster, and neither must the cleanup of a password that a command
-// has replaced.
+// that was forgotten on one node must not open the cluster, and neither must the cleanup of a password in a cluster
+// that a command has closed.
 func (v *view) mayLift(item string) bool {
 	switch {
 	case item == permissionsItem && v.own.DefinesDefault:
@@ -191,5 +213,5 @@ func (v *view) mayLift(item string) bool {
 	case v.sharded || v.heldElsewhere(item):
 		return false
 	}
-	return v.own.DefinesDefault || v.cameFromEdit(item)
+	return v.own.DefinesDefault || v.closedByEdit(item)
 }

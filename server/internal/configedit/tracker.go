@@ -5,6 +5,7 @@ package configedit
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -204,15 +205,28 @@ func (t *Tracker) record(ctx context.Context, edits map[string]edit) error {
 	}
 	for _, item := range changed(recorded, own) {
 		_, edited := edits[item]
+		if name, _ := userOf(item); edited && name == users.Default && own[item] != "" {
+			changes = append(changes, v.closedMarker(item, own[item]))
+		}
+		if current, stored := v.inForce(item); stored && current == own[item] && !v.cameFromEdit(item) {
+			edited = false // the edit only repeats a command
+		}
 		changes = append(changes, system.ConfigChange{Item: item, Digest: own[item], Edited: edited})
 	}
+	return t.commitRecord(ctx, changes)
+}
+
+// commitRecord changes the cluster's record of this node. The next call of record removes a marker from the node's
+// items, but the cluster keeps it among the latest edits.
+func (t *Tracker) commitRecord(ctx context.Context, changes []system.ConfigChange) error {
 	if len(changes) == 0 {
 		return nil
 	}
+	slices.SortFunc(changes, func(a, b system.ConfigChange) int { return cmp.Compare(a.Item, b.Item) })
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
 	for part := range slices.Chunk(changes, maxRecordChanges) {
-		if err := replyError(t.cfg.CommitLocal(ctx, system.ConfigRecord(v.node, part...))); err != nil {
+		if err := replyError(t.cfg.CommitLocal(ctx, system.ConfigRecord(t.cfg.NodeID, part...))); err != nil {
 			return err
 		}
 	}
