@@ -53,7 +53,7 @@ func (t *Table) IsEditing() bool { return t.editing }
 // Committed is like Get, but ignores the uncommitted edits.
 func (t *Table) Committed(name string) *Account { return t.load(name) }
 
-// loadEdited is like load, but applies the uncommitted edits. It never opens the default user.
+// loadEdited is like load, but applies the uncommitted edits. It never opens or enables the default user.
 func (t *Table) loadEdited(name string) *Account {
 	switch {
 	case t.edits == nil || !t.edits.names[name] || t.raw == denyAll:
@@ -65,7 +65,7 @@ func (t *Table) loadEdited(name string) *Account {
 	}
 	a := t.load(name)
 	if own := t.owner.OwnDefault(); !own.Open() {
-		return a.With(WithLogin(a.User, own.User))
+		return a.With(WithEnabled(WithLogin(a.User, own.User), a.On() && own.On()))
 	}
 	return a
 }

@@ -66,6 +66,19 @@ func WithLogin(u, login *acl.User) *acl.User {
 	return u
 }
 
+// WithPasswords returns u with the passwords of from. It stays on or off.
+func WithPasswords(u, from *acl.User) *acl.User { return WithEnabled(WithLogin(u, from), u.On()) }
+
+// WithEnabled returns u, switched on or off.
+func WithEnabled(u *acl.User, on bool) *acl.User {
+	rule := "off"
+	if on {
+		rule = "on"
+	}
+	u, _ = u.Modify([]string{rule}) // these rules are always valid
+	return u
+}
+
 // LoginRules returns the rules that give another user the same login as u.
 func LoginRules(u *acl.User) []string {
 	rules := []string{"resetpass", "off"}

@@ -305,3 +305,16 @@ func TestRemovedFlagOpensOnlyWhatAnEditClosed(t *testing.T) {
 		wantClosed(t, n)
 	}
 }
+
+func TestEditedPasswordKeepsDefaultUserOff(t *testing.T) {
+	t.Parallel()
+	n := nodeWith(t, "node1").Start().WaitReady(proc.Timeout)
+	n.MustDo("ACL", "SETUSER", "boss", "on", ">pw", "~*", "+@all")
+	n.MustDo("ACL", "SETUSER", "default", "off")
+	for _, edited := range []string{"first", "second"} {
+		restart(n, "--requirepass", edited)
+		wantLogin(t, n, "default", edited, false)
+	}
+	dialAs(t, n, "boss", "pw").last("ACL SETUSER default on")()
+	wantLogin(t, n, "default", "second", true)
+}

@@ -152,7 +152,7 @@ func (t *Tracker) logKept(v *view, item string) {
 	switch name, isUser := userOf(item); {
 	case item == passwordItem:
 		t.cfg.Log.Warn(`the cluster keeps the password that was removed from this node's configuration; to remove it now, run CONFIG SET requirepass ""`, "user", name)
-	case item == permissionsItem:
+	case item == permissionsItem, item == disabledItem:
 		t.cfg.Log.Warn("the cluster keeps the restrictions that were removed from this node's configuration; to lift them now, run ACL SETUSER", "user", name)
 	case isUser:
 		t.cfg.Log.Warn("the cluster keeps a user of the ACL file that this node no longer has; to delete it now, run ACL DELUSER", "user", name)

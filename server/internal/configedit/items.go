@@ -12,10 +12,11 @@ import (
 	"github.com/raftkv/raftkv/server/users"
 )
 
-// An item is the unit of an edit: a setting, a user, or one of the default user's two parts. The parts are separate so
-// that a new password does not undo a restriction. The names and digests of items are stored, so they must not change.
+// An item is the unit of an edit: a setting, a user, or one of the default user's three parts. The parts are separate
+// so that a new password undoes no restriction. The names and digests of items are stored, so they must not change.
 const (
 	passwordItem    = "password"
+	disabledItem    = "disabled"
 	permissionsItem = "permissions"
 	settingPrefix   = "setting "
 	userPrefix      = "user "
@@ -64,14 +65,14 @@ func userItems(list map[string]*acl.User) items {
 // itemsOf returns the items that make up a user.
 func itemsOf(user string) []string {
 	if user == users.Default {
-		return []string{passwordItem, permissionsItem}
+		return []string{passwordItem, disabledItem, permissionsItem}
 	}
 	return []string{userPrefix + strconv.QuoteToASCII(user)}
 }
 
 // userOf is the inverse of itemsOf. ok is false for a setting.
 func userOf(item string) (name string, ok bool) {
-	if item == passwordItem || item == permissionsItem {
+	if slices.Contains(itemsOf(users.Default), item) {
 		return users.Default, true
 	}
 	name, err := strconv.Unquote(strings.TrimPrefix(item, userPrefix))
@@ -80,8 +81,13 @@ func userOf(item string) (name string, ok bool) {
 
 // userDigest returns the digest of one item of u, or "" if u is nil or that part of the default user restricts nothing.
 func userDigest(item string, u *acl.User) string {
-	if u == nil || item == passwordItem && u.Open() || item == permissionsItem && u.All() {
+	switch {
+	case u == nil, item == passwordItem && u.NoPass(), item == disabledItem && u.On(), item == permissionsItem && u.All():
 		return ""
+	case item == disabledItem:
+		return digest("off")
+	case item == passwordItem:
+		u = users.WithEnabled(u, true)
 	}
 	var words []string
 	if item != permissionsItem {

@@ -100,7 +100,7 @@ func (v *view) closedMarker(item, d string) system.ConfigChange {
 func (v *view) assumedEdits() (list []string) {
 	own := userItems(v.own.Users)
 	for _, item := range itemsOf(users.Default) {
-		if d, stored := v.inForce(item); stored && d == "" && own[item] != "" {
+		if v.users.Logged(users.Default) && isOpen(item, v.user(users.Default)) && own[item] != "" {
 			list = append(list, item)
 		}
 	}
@@ -178,22 +178,23 @@ func (v *view) planUser(p *plan, item, name string, e edit) {
 // planDefaultUser replaces the edited parts of the default user.
 func (v *view) planDefaultUser(p *plan, edits map[string]edit) {
 	current, own, stored := v.users.Committed(users.Default), v.own.Users[users.Default], v.users.Logged(users.Default)
-	login, permissions, edited := current.User, current.User, false
+	next, edited := current.User, false
 	for _, item := range itemsOf(users.Default) {
 		_, pending := edits[item]
 		switch d := userDigest(item, own); {
 		case !pending, stored && d == userDigest(item, current.User), !stored && (d == "" || !v.hasRecords()):
-		case d == "" && !v.mayLift(item):
+		case d == "" && !v.mayLift(item, next):
 			p.kept = append(p.kept, item)
 		case item == passwordItem:
-			login, edited = own, true
+			next, edited = users.WithPasswords(next, own), true
+		case item == disabledItem:
+			next, edited = users.WithEnabled(next, own.On()), true
 		default:
-			permissions, edited = own, true
+			next, edited = users.WithLogin(own, next), true
 		}
 	}
-	next := users.WithLogin(permissions, login)
 	// The first record replaces every member's own default user, so it must not lack a restriction that one of them has.
-	lifts := func(item string) bool { return userDigest(item, next) == "" && v.heldElsewhere(item) && !v.sharded }
+	lifts := func(item string) bool { return isOpen(item, next) && v.heldElsewhere(item) && !v.sharded }
 	if edited && (stored || !current.Locked() && !slices.ContainsFunc(itemsOf(users.Default), lifts)) {
 		p.users = append(p.users, v.users.Put(users.Default, next.Stored())...)
 		p.opens = next.Open() && !current.Open()
@@ -203,12 +204,21 @@ func (v *view) planDefaultUser(p *plan, edits map[string]edit) {
 	}
 }
 
+// isOpen reports whether the default user u lacks the protection that one of its parts can give. A password and the rule
+// off can stand in for each other.
+func isOpen(item string, u *acl.User) bool {
+	if item == permissionsItem {
+		return u.All()
+	}
+	return u.Open()
+}
+
 // mayLift reports whether a part of the default user that the configuration no longer restricts becomes open. A flag
 // that was forgotten on one node must not open the cluster, and neither must the cleanup of a password in a cluster
-// that a command has closed.
-func (v *view) mayLift(item string) bool {
+// that a command has closed. u is the default user so far.
+func (v *view) mayLift(item string, u *acl.User) bool {
 	switch {
-	case item == permissionsItem && v.own.DefinesDefault:
+	case v.own.DefinesDefault && (item == permissionsItem || item == disabledItem && !u.NoPass()):
 		return true
 	case v.sharded || v.heldElsewhere(item):
 		return false
