@@ -318,3 +318,19 @@ func TestEditedPasswordKeepsDefaultUserOff(t *testing.T) {
 	dialAs(t, n, "boss", "pw").last("ACL SETUSER default on")()
 	wantLogin(t, n, "default", "second", true)
 }
+
+func TestEditIsTakenBackWhileHomeIsDown(t *testing.T) {
+	t.Parallel()
+	home, g2 := twoGroups(t, "--maxmemory", "50mb")
+	home.MustDo("CONFIG", "SET", "maxmemory", "60mb")
+	home.Term()
+	g2.Term()
+	g2.Start("--maxmemory", "80mb")
+	awaitReply(t, g2, "role:master", "INFO", "replication")
+	awaitReply(t, g2, "configuration was edited", "GET", "foo")
+	g2.Term()
+	g2.Start("--maxmemory", "50mb")
+	awaitReply(t, g2, "value", "GET", "foo")
+	home.Start().WaitReady(proc.Timeout)
+	wantConfig(t, home, "maxmemory", fmt.Sprint(60<<20))
+}

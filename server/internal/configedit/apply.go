@@ -16,6 +16,12 @@ import (
 // Apply commits the node's edits, and then lets it serve. It retries until it succeeds, and returns false if ctx is done
 // first. The caller must have passed a read barrier.
 func (t *Tracker) Apply(ctx context.Context) bool {
+	if edits := t.realEdits(); len(edits) > 0 {
+		t.failClosed(edits)
+		if !t.cfg.AwaitCopy(ctx) {
+			return false
+		}
+	}
 	if edits := t.confirm(); len(edits) > 0 {
 		t.failClosed(edits)
 		t.saveOrWarn()
@@ -44,17 +50,25 @@ func (t *Tracker) Apply(ctx context.Context) bool {
 	return true
 }
 
-// confirm returns the real edits. A value that the cluster has already seen on this node is not one: the disk, and with
-// it the local record, was restored to an earlier state.
-func (t *Tracker) confirm() map[string]edit {
+// realEdits returns the candidates that are edits. A value that the cluster has already seen on this node is not one: the
+// disk, and with it the local record, was restored to an earlier state.
+func (t *Tracker) realEdits() map[string]edit {
 	v, own := t.view(), t.current().Items
 	edits := t.candidates(v)
 	for item, e := range edits {
 		if v.users.Standing() == users.Waiting || !e.Confirmed && v.isRecorded(item, own[item]) { // a waiting group is new
 			delete(edits, item)
-		} else {
-			edits[item] = edit{Confirmed: true, FileDropped: e.FileDropped}
 		}
+	}
+	return edits
+}
+
+// confirm marks the real edits as confirmed, and returns them.
+func (t *Tracker) confirm() map[string]edit {
+	edits := t.realEdits()
+	for item, e := range edits {
+		e.Confirmed = true
+		edits[item] = e
 	}
 	t.update(func(r *localRecord) { r.Pending = maps.Clone(edits) })
 	return edits

@@ -36,7 +36,10 @@ type localRecord struct {
 
 // edit is a pending change of an item.
 type edit struct {
-	// Confirmed is set once the cluster's record has shown that the edit is real. That record is replaced next.
+	// Was is the digest before the edit. A return to it cancels an edit that is not confirmed.
+	Was string `json:",omitempty"`
+	// Confirmed is set once the cluster's record has shown that the edit is real, and the home group has answered. From
+	// then on, the edit may have been committed.
 	Confirmed bool `json:",omitempty"`
 	// FileDropped is set if the item was removed together with the whole ACL file.
 	FileDropped bool `json:",omitempty"`
@@ -83,7 +86,14 @@ func (d Directory) atStart(last *localRecord, c *Configuration) localRecord {
 		r.Pending[item] = e
 	}
 	for _, item := range changed(last.Items, r.Items) {
-		r.Pending[item] = edit{Confirmed: last.Pending[item].Confirmed, FileDropped: last.HasACLFile && !c.HasACLFile}
+		e, wasPending := last.Pending[item]
+		if !wasPending {
+			e.Was = last.Items[item]
+		}
+		e.FileDropped = last.HasACLFile && !c.HasACLFile
+		if r.Pending[item] = e; !e.Confirmed && e.Was == r.Items[item] {
+			delete(r.Pending, item)
+		}
 	}
 	return r
 }

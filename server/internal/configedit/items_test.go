@@ -39,15 +39,17 @@ func TestEditsAtStart(t *testing.T) {
 		last            *localRecord
 		edited, unknown bool
 	}{
-		"empty directory":   {},
-		"no cluster yet":    {last: &localRecord{Items: other}},
-		"no record":         {dir: Directory{Initialized: true, Joiner: true}, unknown: true},
-		"unchanged":         {dir: Directory{Initialized: true}, last: &localRecord{Items: same}},
-		"edited":            {dir: Directory{Initialized: true}, last: &localRecord{Items: other}, edited: true},
-		"still pending":     {dir: Directory{Initialized: true}, last: &localRecord{Items: same, Pending: map[string]edit{item: {}}}, edited: true},
-		"never admitted":    {dir: Directory{Initialized: true, Joiner: true}, last: &localRecord{Items: other}},
-		"admitted":          {dir: Directory{Initialized: true, Joiner: true}, last: &localRecord{Items: other, Member: true}, edited: true},
-		"after a promotion": {dir: Directory{Initialized: true, Reopened: true}, last: &localRecord{Items: other}},
+		"empty directory":     {},
+		"no cluster yet":      {last: &localRecord{Items: other}},
+		"no record":           {dir: Directory{Initialized: true, Joiner: true}, unknown: true},
+		"unchanged":           {dir: Directory{Initialized: true}, last: &localRecord{Items: same}},
+		"edited":              {dir: Directory{Initialized: true}, last: &localRecord{Items: other}, edited: true},
+		"still pending":       {dir: Directory{Initialized: true}, last: &localRecord{Items: same, Pending: map[string]edit{item: {}}}, edited: true},
+		"taken back":          {dir: Directory{Initialized: true}, last: &localRecord{Items: other, Pending: map[string]edit{item: {Was: same[item]}}}},
+		"taken back too late": {dir: Directory{Initialized: true}, last: &localRecord{Items: other, Pending: map[string]edit{item: {Was: same[item], Confirmed: true}}}, edited: true},
+		"never admitted":      {dir: Directory{Initialized: true, Joiner: true}, last: &localRecord{Items: other}},
+		"admitted":            {dir: Directory{Initialized: true, Joiner: true}, last: &localRecord{Items: other, Member: true}, edited: true},
+		"after a promotion":   {dir: Directory{Initialized: true, Reopened: true}, last: &localRecord{Items: other}},
 	} {
 		r := tt.dir.atStart(tt.last, c)
 		if edited := slices.Contains(slices.Collect(maps.Keys(r.Pending)), item); edited != tt.edited || r.Unknown != tt.unknown {
