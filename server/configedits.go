@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -41,8 +40,8 @@ func (s *Server) trackEdits(st Startup) {
 	}, st.Directory, s.configuration))
 	sh.ConfiguresUser = s.edits.Load().ConfiguresUser
 	api.Handle(sh.Queries, topicACLFileSynced, func(ctx context.Context, fingerprint string) (api.Empty, error) {
-		if list, err := s.readConfiguredUsers(); err == nil && configedit.Fingerprint(list) == fingerprint {
-			s.edits.Load().AcceptUsers(ctx, list)
+		if c, err := s.rereadConfiguration(); err == nil && c.Fingerprint() == fingerprint {
+			s.edits.Load().AcceptUsers(ctx, c)
 		}
 		return api.Empty{}, nil
 	})
@@ -53,7 +52,7 @@ func (s *Server) configurationOf(st Startup) *configedit.Configuration {
 	u := s.shared.Users
 	c := &configedit.Configuration{
 		Settings: make(map[string]configedit.Setting), Users: u.Configured(),
-		DefinesDefault: u.OwnDefault().Defined(), HasACLFile: st.ACLFile != "",
+		Definitions: s.definitionsOf(slices.Concat(st.Users, st.FileUsers)), HasACLFile: st.ACLFile != "",
 	}
 	for _, d := range slices.Concat(st.Settings, st.Fallbacks) {
 		if v, ok := commands.ClusterValue(d.Name, strings.Join(d.Args, " ")); ok {
@@ -61,6 +60,17 @@ func (s *Server) configurationOf(st Startup) *configedit.Configuration {
 		}
 	}
 	return c
+}
+
+// definitionsOf parses user directives. Rules may be valid under only one value of acl-pubsub-default.
+func (s *Server) definitionsOf(lines []Directive) map[string]configedit.Definition {
+	all := make(map[string]configedit.Definition, len(lines))
+	for _, d := range lines {
+		reset, _ := s.parseUser(d, acl.Options{})
+		open, _ := s.parseUser(d, acl.Options{AllChannels: true})
+		all[d.Name] = configedit.Definition{ResetChannels: cmp.Or(reset, open), AllChannels: cmp.Or(open, reset)}
+	}
+	return all
 }
 
 func formatValue(v system.Value) string { return cmp.Or(commands.ClusterText(v), `""`) }
@@ -75,34 +85,34 @@ func (s *Server) PreviewEdits(dir Directory) ([]diagnosis.Setting, error) {
 // its next start does not undo the commands until then.
 func (s *Server) aclFileSynced(ctx context.Context) {
 	const timeout = 2 * time.Second
-	if list, err := s.readConfiguredUsers(); err == nil {
-		s.edits.Load().AcceptUsers(ctx, list)
+	if c, err := s.rereadConfiguration(); err == nil {
+		s.edits.Load().AcceptUsers(ctx, c)
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		_, _ = api.AskResponsive(ctx, s.shared.Queries, topicACLFileSynced, configedit.Fingerprint(list)) // any other member sees an edit
+		_, _ = api.AskResponsive(ctx, s.shared.Queries, topicACLFileSynced, c.Fingerprint()) // any other member sees an edit
 	}
 }
 
-// readConfiguredUsers returns the users that the node would have if it restarted with its ACL file as it is now.
-func (s *Server) readConfiguredUsers() (map[string]*acl.User, error) {
-	u, list := s.shared.Users, maps.Clone(s.configuration.Users)
+// rereadConfiguration returns the configuration that the node would have if it restarted with its ACL file as it is now.
+func (s *Server) rereadConfiguration() (*configedit.Configuration, error) {
+	u, c := s.shared.Users, *s.configuration
 	if s.startup.ACLFile == "" {
-		return list, nil
+		return &c, nil
 	}
 	lines, err := s.startup.ReadACLFile()
 	if err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(list, func(name string, _ *acl.User) bool { return u.SourceOf(name) == users.ACLFile })
-	if list[users.Default] == nil {
-		list[users.Default] = u.UndefinedDefault()
-	}
+	lines = slices.Concat(s.startup.Users, lines)
+	c.Users, c.Definitions = map[string]*acl.User{users.Default: u.UndefinedDefault()}, s.definitionsOf(lines)
 	for _, d := range lines {
-		if list[d.Name], err = s.parseUser(d); err != nil {
+		user, err := s.parseUser(d, s.shared.RuleOptions())
+		if err != nil {
 			return nil, err
 		}
+		c.Users[d.Name] = user
 	}
-	return list, nil
+	return &c, nil
 }
 
 // logOverrides warns of each configured value that is not in force.

@@ -82,7 +82,7 @@ func (s *Server) defineUsers(list []Directive, from users.Source) error {
 		if len(acl.DropUnclosed(d.Args)) < len(d.Args) {
 			s.shared.Log.Warn("a selector without a closing parenthesis is ignored", "user", d.Name, "source", d.Source)
 		}
-		user, err := s.parseUser(d)
+		user, err := s.parseUser(d, s.shared.RuleOptions())
 		if err == nil {
 			err = s.shared.Users.Define(user, from)
 		}
@@ -93,8 +93,7 @@ func (s *Server) defineUsers(list []Directive, from users.Source) error {
 	return nil
 }
 
-func (s *Server) parseUser(d Directive) (*acl.User, error) {
-	options := s.shared.RuleOptions()
+func (s *Server) parseUser(d Directive, options acl.Options) (*acl.User, error) {
 	return s.shared.Users.Commands.NewUserWith(d.Name, options).ModifyWith(acl.DropUnclosed(d.Args), options)
 }
 

@@ -334,3 +334,21 @@ func TestEditIsTakenBackWhileHomeIsDown(t *testing.T) {
 	home.Start().WaitReady(proc.Timeout)
 	wantConfig(t, home, "maxmemory", fmt.Sprint(60<<20))
 }
+
+func TestChannelDefaultEditsNoUser(t *testing.T) {
+	t.Parallel()
+	file := writeACL(t, filepath.Join(t.TempDir(), "users.acl"), oldUsers)
+	n := nodeWith(t, "node1", "--aclfile", file).Start().WaitReady(proc.Timeout)
+	n.MustDo("CONFIG", "SET", "acl-pubsub-default", "allchannels")
+	n.MustDo("ACL", "LOAD")
+	n.MustDo("ACL", "DELUSER", "gone")
+	for _, value := range []string{"resetchannels", "allchannels"} {
+		restart(n, "--acl-pubsub-default", value)
+		wantLogin(t, n, "gone", "pw", false)
+	}
+
+	// This rule has an effect only with allchannels.
+	writeACL(t, file, strings.Replace(oldUsers, "user gone on", "user gone resetchannels on", 1))
+	restart(n, "--acl-pubsub-default", "allchannels")
+	wantLogin(t, n, "gone", "pw", true)
+}

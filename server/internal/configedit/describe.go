@@ -58,7 +58,7 @@ func (t *Tracker) Describe() (list []diagnosis.Setting) {
 // describe describes an item whose configured value has the digest own.
 func (t *Tracker) describe(v *view, item, own string) diagnosis.Setting {
 	inForce, stored := v.inForce(item)
-	s := diagnosis.Setting{Name: t.own.label(item), Stored: stored, Overridden: stored && own != "" && own != inForce}
+	s := diagnosis.Setting{Name: t.own.label(item), Stored: stored, Overridden: stored && own != "" && !describes(own, inForce)}
 	_, isUser := userOf(item)
 	switch {
 	case !isUser:
@@ -71,7 +71,7 @@ func (t *Tracker) describe(v *view, item, own string) diagnosis.Setting {
 		s.InForce = t.cfg.Format(value)
 	case stored && inForce == "":
 		s.InForce = absent
-	case stored && inForce != own:
+	case stored && !describes(own, inForce):
 		s.InForce = otherwise
 	default:
 		s.InForce = asConfigured
@@ -97,13 +97,13 @@ func (v *view) reason(item, own string) string {
 	switch {
 	case !stored && own == "":
 		return "the default"
-	case !stored, own == inForce && own != "":
+	case !stored, own != "" && describes(own, inForce):
 		return "this node's configuration"
 	case v.cameFromEdit(item):
 		return "an edit of the configuration of " + v.state.Configs().LastEdit(item).Node
 	}
 	for _, m := range v.members {
-		if theirs, _ := v.state.Configs().Of(m.ID); inForce != "" && theirs.Get(item).Digest == inForce && m.ID != v.node {
+		if theirs, _ := v.state.Configs().Of(m.ID); inForce != "" && describes(theirs.Get(item).Digest, inForce) && m.ID != v.node {
 			return "the configuration of " + m.ID
 		}
 	}
@@ -120,7 +120,7 @@ func (v *view) reason(item, own string) string {
 // label returns the name under which an operator knows an item.
 func (c *Configuration) label(item string) string {
 	switch name, isUser := userOf(item); {
-	case item == passwordItem && !c.DefinesDefault:
+	case item == passwordItem && !c.definesDefault():
 		return "requirepass"
 	case name == users.Default:
 		return userPrefix + name + " (" + item + ")"

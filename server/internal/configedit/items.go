@@ -1,6 +1,7 @@
 package configedit
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
@@ -27,10 +28,34 @@ const (
 // Configuration is what a node's flags and files say about the cluster's settings and users.
 type Configuration struct {
 	Settings map[string]Setting
-	// Users always has the default user. DefinesDefault is set if an ACL file or a directive defines that user.
-	Users          map[string]*acl.User
-	DefinesDefault bool
-	HasACLFile     bool
+	// Users always has the default user. Definitions has the users that an ACL file or a directive defines.
+	Users       map[string]*acl.User
+	Definitions map[string]Definition
+	HasACLFile  bool
+}
+
+// Definition is what the rules of a user mean under each value of acl-pubsub-default. It does not depend on the value in
+// force, so a change of that setting edits no user.
+type Definition struct{ ResetChannels, AllChannels *acl.User }
+
+// digest returns the digest of an item. If the meanings differ, it is the concatenation of both digests.
+func (d Definition) digest(item string) string {
+	reset, all := userDigest(item, d.ResetChannels), userDigest(item, d.AllChannels)
+	if reset == all {
+		return reset
+	}
+	return cmp.Or(reset, digest("")) + cmp.Or(all, digest(""))
+}
+
+// describes reports whether the digest of a configured item stands for the value with the digest inForce.
+func describes(configured, inForce string) bool {
+	half := cmp.Or(inForce, digest(""))
+	return configured == inForce || strings.HasPrefix(configured, half) || strings.HasSuffix(configured, half)
+}
+
+func (c *Configuration) definesDefault() bool {
+	_, ok := c.Definitions[users.Default]
+	return ok
 }
 
 // Setting is a configured value, and where it was given.
@@ -44,6 +69,13 @@ type items map[string]string
 
 func (c *Configuration) items() items {
 	all := userItems(c.Users)
+	for name, definition := range c.Definitions {
+		for _, item := range itemsOf(name) {
+			if d := definition.digest(item); d != "" {
+				all[item] = d
+			}
+		}
+	}
 	for name, s := range c.Settings {
 		all[settingPrefix+name] = digest(s.Word())
 	}

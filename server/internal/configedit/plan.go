@@ -75,13 +75,13 @@ func (v *view) user(name string) *acl.User {
 // cameFromEdit reports whether an edit, rather than a command, has given an item its value.
 func (v *view) cameFromEdit(item string) bool {
 	d, stored := v.inForce(item)
-	return stored && d != "" && v.state.Configs().LastEdit(item).Digest == d
+	return stored && d != "" && describes(v.state.Configs().LastEdit(item).Digest, d)
 }
 
 // closedByEdit reports whether configurations alone have restricted a part of the default user since it was last open.
 func (v *view) closedByEdit(item string) bool {
 	d, stored := v.inForce(item)
-	return stored && d != "" && v.state.Configs().LastEdit(closedPrefix+item).Digest == d
+	return stored && d != "" && describes(v.state.Configs().LastEdit(closedPrefix+item).Digest, d)
 }
 
 // closedMarker returns the change that tells closedByEdit about an edit that gives a part of the default user the digest
@@ -218,10 +218,10 @@ func isOpen(item string, u *acl.User) bool {
 // that a command has closed. u is the default user so far.
 func (v *view) mayLift(item string, u *acl.User) bool {
 	switch {
-	case v.own.DefinesDefault && (item == permissionsItem || item == disabledItem && !u.NoPass()):
+	case v.own.definesDefault() && (item == permissionsItem || item == disabledItem && !u.NoPass()):
 		return true
 	case v.sharded || v.heldElsewhere(item):
 		return false
 	}
-	return v.own.DefinesDefault || v.closedByEdit(item)
+	return v.own.definesDefault() || v.closedByEdit(item)
 }

@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,7 +22,6 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/users"
 )
 
@@ -126,16 +126,23 @@ func (t *Tracker) ConfiguresUser(name string) bool {
 	}))
 }
 
-// Fingerprint identifies the users of a configuration.
-func Fingerprint(list map[string]*acl.User) string {
-	text, _ := json.Marshal(userItems(list)) // cannot fail for this type
+// Fingerprint identifies the users that c defines.
+func (c *Configuration) Fingerprint() string {
+	all := make(items)
+	for name, definition := range c.Definitions {
+		for _, item := range itemsOf(name) {
+			all[item] = definition.digest(item)
+		}
+	}
+	text, _ := json.Marshal(all) // cannot fail for this type
 	return digest(string(text))
 }
 
-// AcceptUsers records that the node's configuration now has the given users, which ACL LOAD or ACL SAVE has made
+// AcceptUsers records that the node's configuration now has the users of c, which ACL LOAD or ACL SAVE has made
 // equal to the cluster's. The next start then does not take them for edits.
-func (t *Tracker) AcceptUsers(ctx context.Context, list map[string]*acl.User) {
-	next := userItems(list)
+func (t *Tracker) AcceptUsers(ctx context.Context, c *Configuration) {
+	next := c.items()
+	maps.DeleteFunc(next, func(item, _ string) bool { return strings.HasPrefix(item, settingPrefix) })
 	t.update(func(r *localRecord) {
 		for item, d := range r.Items {
 			if _, isUser := userOf(item); !isUser {
@@ -208,7 +215,7 @@ func (t *Tracker) record(ctx context.Context, edits map[string]edit) error {
 		if name, _ := userOf(item); edited && name == users.Default && own[item] != "" {
 			changes = append(changes, v.closedMarker(item, own[item]))
 		}
-		if current, stored := v.inForce(item); stored && current == own[item] && !v.cameFromEdit(item) {
+		if current, stored := v.inForce(item); stored && describes(own[item], current) && !v.cameFromEdit(item) {
 			edited = false // the edit only repeats a command
 		}
 		changes = append(changes, system.ConfigChange{Item: item, Digest: own[item], Edited: edited})
