@@ -51,7 +51,7 @@ func (s *Server) trackEdits(st Startup) {
 func (s *Server) configurationOf(st Startup) *configedit.Configuration {
 	u := s.shared.Users
 	c := &configedit.Configuration{
-		Settings: make(map[string]configedit.Setting), Users: u.Configured(),
+		Settings: make(map[string]configedit.Setting), Users: u.Configured(), Undefined: u.UndefinedDefault(),
 		Definitions: s.definitionsOf(slices.Concat(st.Users, st.FileUsers)), HasACLFile: st.ACLFile != "",
 	}
 	for _, d := range slices.Concat(st.Settings, st.Fallbacks) {
@@ -110,7 +110,7 @@ func (s *Server) rereadConfiguration() (*configedit.Configuration, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.Users[d.Name] = user
+		c.Users[d.Name] = u.WithRequirePass(user)
 	}
 	return &c, nil
 }

@@ -78,7 +78,11 @@ func (s caller) readACLFile() (map[string][]string, error) {
 		case loaded[d.Name] != nil, s.shared.Users.SourceOf(d.Name) == users.Directive:
 			err = resp.Error("Duplicate user '" + d.Name + "' found")
 		default:
-			_, loaded[d.Name], err = applyRules(s, s.shared.Users.Commands.NewUserWith(d.Name, s.shared.RuleOptions()), d.Args)
+			var user *acl.User
+			user, loaded[d.Name], err = applyRules(s, s.shared.Users.Commands.NewUserWith(d.Name, s.shared.RuleOptions()), d.Args)
+			if err == nil && s.shared.Users.WithRequirePass(user) != user {
+				_, loaded[d.Name], err = applyRules(s, s.shared.Users.WithRequirePass(user), nil)
+			}
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", d.Source, err)

@@ -28,6 +28,7 @@ func (u *Users) Define(user *acl.User, from Source) error {
 	if err := acl.CheckName(name); err != nil {
 		return err
 	}
+	user = u.WithRequirePass(user)
 	u.cacheMu.Lock()
 	defer u.cacheMu.Unlock()
 	if u.defined[name] != nil {
@@ -128,9 +129,12 @@ func (t *Table) configuredLocked(name string) *Account {
 }
 
 // UndefinedDefault returns the default user of a configuration that does not define one. It has Options.Password.
-func (u *Users) UndefinedDefault() *acl.User {
-	user := u.Commands.DefaultUser()
-	if u.requirePass != nil {
+func (u *Users) UndefinedDefault() *acl.User { return u.WithRequirePass(u.Commands.DefaultUser()) }
+
+// WithRequirePass gives Options.Password to a default user that has the rule nopass. It returns any other user unchanged.
+// Redis ignores requirepass then, but ACL SAVE writes that rule for an open node, and the node would stay open.
+func (u *Users) WithRequirePass(user *acl.User) *acl.User {
+	if u.requirePass != nil && user.Name == Default && user.NoPass() {
 		user, _ = user.Modify([]string{"resetpass", "#" + u.requirePass.String()}) // these rules are always valid
 	}
 	return user

@@ -352,3 +352,20 @@ func TestChannelDefaultEditsNoUser(t *testing.T) {
 	restart(n, "--acl-pubsub-default", "allchannels")
 	wantLogin(t, n, "gone", "pw", true)
 }
+
+func TestAddedPasswordBeatsSavedOpenUser(t *testing.T) {
+	t.Parallel()
+	file := writeACL(t, filepath.Join(t.TempDir(), "users.acl"), "user app on >pw\n")
+	n := nodeWith(t, "node1", "--aclfile", file).Start().WaitReady(proc.Timeout)
+	n.MustDo("ACL", "SAVE")
+	restart(n, "--requirepass", password)
+	wantClosed(t, n)
+	n.MustDo("ACL", "LOAD")
+	wantClosed(t, n)
+
+	// The file's nopass is no edit, so it does not undo a command.
+	n.MustDo("CONFIG", "SET", "requirepass", "later")
+	n.SetPassword("later")
+	restart(n)
+	wantClosed(t, n)
+}

@@ -249,7 +249,7 @@ func (c *Config) loadUsers(users []redisconf.Directive, skipDir bool) error {
 			c.addSecretFile(d.File)
 		}
 	}
-	if c.Redis.Users = users; c.definesDefaultUser() && c.RequirePass != "" {
+	if c.Redis.Users = users; c.definesDefaultPassword() && c.RequirePass != "" {
 		c.Warnings = append(c.Warnings, "requirepass is ignored, as in Redis, because the configuration defines the default user")
 	}
 	return nil
@@ -274,4 +274,21 @@ func checkUserPasswords(users []redisconf.Directive) error {
 
 func (c *Config) definesDefaultUser() bool {
 	return slices.ContainsFunc(c.Redis.Users, func(d redisconf.Directive) bool { return d.Args[0] == "default" })
+}
+
+// definesDefaultPassword reports whether the configuration defines the default user, and does not leave it with nopass.
+func (c *Config) definesDefaultPassword() bool {
+	i := slices.IndexFunc(c.Redis.Users, func(d redisconf.Directive) bool { return d.Args[0] == "default" })
+	if i < 0 {
+		return false
+	}
+	for _, rule := range slices.Backward(c.Redis.Users[i].Args[1:]) {
+		switch rule = strings.ToLower(rule); {
+		case rule == "nopass":
+			return false
+		case rule == "reset", rule == "resetpass", strings.HasPrefix(rule, ">"), strings.HasPrefix(rule, "#"):
+			return true
+		}
+	}
+	return true
 }

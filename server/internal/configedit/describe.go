@@ -120,7 +120,7 @@ func (v *view) reason(item, own string) string {
 // label returns the name under which an operator knows an item.
 func (c *Configuration) label(item string) string {
 	switch name, isUser := userOf(item); {
-	case item == passwordItem && !c.definesDefault():
+	case item == passwordItem && c.usesRequirePass():
 		return "requirepass"
 	case name == users.Default:
 		return userPrefix + name + " (" + item + ")"
@@ -138,6 +138,11 @@ func Preview(dir Directory, c *Configuration, format func(system.Value) string) 
 		return nil, err
 	}
 	list := last.InForce
+	for i := range list { // ACL SAVE may have defined the default user since
+		if list[i].Name == "requirepass" && !c.usesRequirePass() {
+			list[i].Name = c.label(passwordItem)
+		}
+	}
 	for _, item := range slices.Sorted(maps.Keys(dir.atStart(last, c).Pending)) {
 		name := c.label(item)
 		i := slices.IndexFunc(list, func(s diagnosis.Setting) bool { return s.Name == name })

@@ -22,8 +22,9 @@ type Directory struct {
 // localRecord is the node's own record of its configuration. It is stored as JSON, so field names are part of the
 // format. Its digests derive from passwords, so it is encrypted like the users.
 type localRecord struct {
-	Items      items // as of the last start, ACL LOAD or ACL SAVE
-	HasACLFile bool  `json:",omitempty"`
+	Items       items  // as of the last start, ACL LOAD or ACL SAVE
+	HasACLFile  bool   `json:",omitempty"`
+	RequirePass string `json:",omitempty"` // its digest, even if it is ignored
 	// Pending holds the edits that are not committed yet.
 	Pending map[string]edit `json:",omitempty"`
 	// Unknown is set until the node has made up for a start at which it had data but no record.
@@ -43,6 +44,8 @@ type edit struct {
 	Confirmed bool `json:",omitempty"`
 	// FileDropped is set if the item was removed together with the whole ACL file.
 	FileDropped bool `json:",omitempty"`
+	// RequirePass is set if the item is the password, and requirepass was edited.
+	RequirePass bool `json:",omitempty"`
 }
 
 // read returns the stored record, or nil and the reason.
@@ -71,7 +74,7 @@ func (d Directory) write(text []byte) error {
 
 // atStart returns the record of a node that starts with c. last is its record until now, or nil.
 func (d Directory) atStart(last *localRecord, c *Configuration) localRecord {
-	r := localRecord{Items: c.items(), HasACLFile: c.HasACLFile, Pending: make(map[string]edit)}
+	r := localRecord{Items: c.items(), HasACLFile: c.HasACLFile, RequirePass: userDigest(passwordItem, c.Undefined), Pending: make(map[string]edit)}
 	switch {
 	case !d.Initialized, last != nil && d.Joiner && !last.Member && !last.Unknown: // a new node edits nothing
 		return r
@@ -91,6 +94,7 @@ func (d Directory) atStart(last *localRecord, c *Configuration) localRecord {
 			e.Was = last.Items[item]
 		}
 		e.FileDropped = last.HasACLFile && !c.HasACLFile
+		e.RequirePass = e.RequirePass || item == passwordItem && last.RequirePass != r.RequirePass
 		if r.Pending[item] = e; !e.Confirmed && e.Was == r.Items[item] {
 			delete(r.Pending, item)
 		}

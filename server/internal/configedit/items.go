@@ -31,7 +31,9 @@ type Configuration struct {
 	// Users always has the default user. Definitions has the users that an ACL file or a directive defines.
 	Users       map[string]*acl.User
 	Definitions map[string]Definition
-	HasACLFile  bool
+	// Undefined is the default user as requirepass alone configures it.
+	Undefined  *acl.User
+	HasACLFile bool
 }
 
 // Definition is what the rules of a user mean under each value of acl-pubsub-default. It does not depend on the value in
@@ -58,6 +60,12 @@ func (c *Configuration) definesDefault() bool {
 	return ok
 }
 
+// usesRequirePass reports whether requirepass, rather than a definition, decides the password of the default user.
+func (c *Configuration) usesRequirePass() bool {
+	d, defined := c.Definitions[users.Default]
+	return !defined || d.ResetChannels.NoPass() && userDigest(passwordItem, c.Undefined) != ""
+}
+
 // Setting is a configured value, and where it was given.
 type Setting struct {
 	system.Value
@@ -71,7 +79,7 @@ func (c *Configuration) items() items {
 	all := userItems(c.Users)
 	for name, definition := range c.Definitions {
 		for _, item := range itemsOf(name) {
-			if d := definition.digest(item); d != "" {
+			if d := definition.digest(item); d != "" { // otherwise requirepass may apply
 				all[item] = d
 			}
 		}

@@ -1,12 +1,15 @@
 package configedit
 
 import (
+	"encoding/json"
 	"maps"
+	"path/filepath"
 	"slices"
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/internal/acl"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
 )
 
 // A digest that changed between releases would turn an unchanged configuration into an edit.
@@ -55,5 +58,18 @@ func TestEditsAtStart(t *testing.T) {
 		if edited := slices.Contains(slices.Collect(maps.Keys(r.Pending)), item); edited != tt.edited || r.Unknown != tt.unknown {
 			t.Errorf("%s: got %+v, want edited %v and unknown %v", name, r, tt.edited, tt.unknown)
 		}
+	}
+}
+
+func TestPreviewOmitsIgnoredRequirePass(t *testing.T) {
+	dir := Directory{File: filepath.Join(t.TempDir(), "record"), Initialized: true}
+	saved, _ := acl.NewCommands(nil).DefaultUser().Modify([]string{">saved"})
+	c := &Configuration{Users: map[string]*acl.User{"default": saved}, Definitions: map[string]Definition{"default": {saved, saved}}}
+	text, _ := json.Marshal(localRecord{Items: c.items(), InForce: []diagnosis.Setting{{Name: "requirepass", InForce: asConfigured}}})
+	if err := dir.write(text); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := Preview(dir, c, nil); err != nil || len(got) != 1 || got[0].Name != "user default (password)" {
+		t.Errorf("got %+v (%v), want only the password of the defined user", got, err)
 	}
 }

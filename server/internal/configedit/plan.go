@@ -180,10 +180,10 @@ func (v *view) planDefaultUser(p *plan, edits map[string]edit) {
 	current, own, stored := v.users.Committed(users.Default), v.own.Users[users.Default], v.users.Logged(users.Default)
 	next, edited := current.User, false
 	for _, item := range itemsOf(users.Default) {
-		_, pending := edits[item]
+		e, pending := edits[item]
 		switch d := userDigest(item, own); {
 		case !pending, stored && d == userDigest(item, current.User), !stored && (d == "" || !v.hasRecords()):
-		case d == "" && !v.mayLift(item, next):
+		case d == "" && !v.mayLift(item, e, next):
 			p.kept = append(p.kept, item)
 		case item == passwordItem:
 			next, edited = users.WithPasswords(next, own), true
@@ -216,12 +216,12 @@ func isOpen(item string, u *acl.User) bool {
 // mayLift reports whether a part of the default user that the configuration no longer restricts becomes open. A flag
 // that was forgotten on one node must not open the cluster, and neither must the cleanup of a password in a cluster
 // that a command has closed. u is the default user so far.
-func (v *view) mayLift(item string, u *acl.User) bool {
+func (v *view) mayLift(item string, e edit, u *acl.User) bool {
 	switch {
 	case v.own.definesDefault() && (item == permissionsItem || item == disabledItem && !u.NoPass()):
 		return true
 	case v.sharded || v.heldElsewhere(item):
 		return false
 	}
-	return v.own.definesDefault() || v.closedByEdit(item)
+	return v.own.definesDefault() && !e.RequirePass || v.closedByEdit(item)
 }
