@@ -81,16 +81,23 @@ func (s *Server) PreviewEdits(dir Directory) ([]diagnosis.Setting, error) {
 	return configedit.Preview(dir, s.configuration, formatValue)
 }
 
-// aclFileSynced runs after ACL LOAD or ACL SAVE. Every member that has the same file as this node records it, so that
-// its next start does not undo the commands until then.
+// aclFileSynced runs after ACL LOAD or ACL SAVE, so that no later start with the same file undoes the commands until then.
+// The cluster remembers the file as a whole. The members that have it also record each user, in case it is edited again.
 func (s *Server) aclFileSynced(ctx context.Context) {
 	const timeout = 2 * time.Second
-	if c, err := s.rereadConfiguration(); err == nil {
-		s.edits.Load().AcceptUsers(ctx, c)
-		ctx, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		_, _ = api.AskResponsive(ctx, s.shared.Queries, topicACLFileSynced, c.Fingerprint()) // any other member sees an edit
+	c, err := s.rereadConfiguration()
+	if err != nil {
+		return
 	}
+	markCtx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if err := s.edits.Load().MarkSynced(markCtx, c); err != nil {
+		s.shared.Log.Warn("the cluster may not have recorded the ACL file, so another node may take it for an edit; run the command again", "error", err)
+	}
+	s.edits.Load().AcceptUsers(ctx, c)
+	ctx, cancel = context.WithTimeout(ctx, timeout)
+	defer cancel()
+	_, _ = api.AskResponsive(ctx, s.shared.Queries, topicACLFileSynced, c.Fingerprint()) // the others find the cluster's marker
 }
 
 // rereadConfiguration returns the configuration that the node would have if it restarted with its ACL file as it is now.

@@ -369,3 +369,22 @@ func TestAddedPasswordBeatsSavedOpenUser(t *testing.T) {
 	restart(n)
 	wantClosed(t, n)
 }
+
+func TestSyncedFileIsNoEditInAnotherGroup(t *testing.T) {
+	t.Parallel()
+	file := writeACL(t, filepath.Join(t.TempDir(), "users.acl"), "user app on >pw\n")
+	home, g2 := twoGroups(t, "--aclfile", file)
+	restart(home, "--aclfile", file)
+	home.MustDo("ACL", "SETUSER", "added", "on", ">pw")
+	home.MustDo("ACL", "SAVE")
+	home.MustDo("ACL", "DELUSER", "added")
+	saved := read(t, file)
+	restart(g2)
+	wantLogin(t, home, "added", "pw", false)
+
+	writeACL(t, file, strings.Replace(saved, "user added on", "user added off", 1))
+	restart(g2)
+	writeACL(t, file, saved)
+	restart(g2)
+	wantLogin(t, home, "added", "pw", true)
+}

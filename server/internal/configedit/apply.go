@@ -42,7 +42,14 @@ func (t *Tracker) Apply(ctx context.Context) bool {
 		t.warnOfUnlistedUsers()
 	}
 	member := t.cfg.Machine.ClusterID() != ""
-	t.update(func(r *localRecord) { r.Pending, r.Unknown, r.Member = nil, false, r.Member || member })
+	fingerprint, revision := t.own.Fingerprint(), t.cfg.Users.Revision()
+	t.update(func(r *localRecord) {
+		r.Pending, r.Unknown, r.Member = nil, false, r.Member || member
+		if r.Fingerprint != fingerprint && !t.dir.Reopened {
+			r.Fingerprint, r.Since = fingerprint, revision
+		}
+		r.Since = min(r.Since, revision) // a recovery may have lost revisions
+	})
 	t.saveOrWarn()
 	t.cfg.HoldEviction(false)
 	t.cfg.Users.EndEdits()
@@ -51,12 +58,15 @@ func (t *Tracker) Apply(ctx context.Context) bool {
 }
 
 // realEdits returns the candidates that are edits. A value that the cluster has already seen on this node is not one: the
-// disk, and with it the local record, was restored to an earlier state.
+// disk, and with it the local record, was restored to an earlier state. Nor are the users of a file that ACL LOAD or
+// ACL SAVE has synced since this node's users last changed.
 func (t *Tracker) realEdits() map[string]edit {
-	v, own := t.view(), t.current().Items
-	edits := t.candidates(v)
+	v, r, fingerprint := t.view(), t.current(), t.own.Fingerprint()
+	edits, synced := t.candidates(v), !r.Unknown && r.Fingerprint != fingerprint && v.users.SyncedAt(fingerprint) > r.Since
 	for item, e := range edits {
-		if v.users.Standing() == users.Waiting || !e.Confirmed && v.isRecorded(item, own[item]) { // a waiting group is new
+		_, isUser := userOf(item)
+		seen := v.isRecorded(item, r.Items[item]) || synced && isUser && !e.RequirePass
+		if v.users.Standing() == users.Waiting || !e.Confirmed && seen { // a waiting group is new
 			delete(edits, item)
 		}
 	}

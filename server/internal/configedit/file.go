@@ -25,6 +25,10 @@ type localRecord struct {
 	Items       items  // as of the last start, ACL LOAD or ACL SAVE
 	HasACLFile  bool   `json:",omitempty"`
 	RequirePass string `json:",omitempty"` // its digest, even if it is ignored
+	// Fingerprint identifies the defined users as the cluster last saw them on this node, and Since is the revision of
+	// the cluster's users at which it first did.
+	Fingerprint string `json:",omitempty"`
+	Since       uint64 `json:",omitempty"`
 	// Pending holds the edits that are not committed yet.
 	Pending map[string]edit `json:",omitempty"`
 	// Unknown is set until the node has made up for a start at which it had data but no record.
@@ -85,6 +89,7 @@ func (d Directory) atStart(last *localRecord, c *Configuration) localRecord {
 		r.Items = last.Items
 	}
 	r.Unknown, r.Member, r.InForce = last.Unknown, last.Member, last.InForce
+	r.Fingerprint, r.Since = last.Fingerprint, last.Since
 	for item, e := range last.Pending {
 		r.Pending[item] = e
 	}

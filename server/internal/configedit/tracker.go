@@ -138,6 +138,28 @@ func (c *Configuration) Fingerprint() string {
 	return digest(string(text))
 }
 
+// MarkSynced tells all groups that ACL LOAD or ACL SAVE has made the users of c equal to the cluster's, so that no node
+// takes them for edits. It does nothing until the cluster version has records.
+func (t *Tracker) MarkSynced(ctx context.Context, c *Configuration) error {
+	for {
+		v := t.view()
+		changes := v.users.MarkSynced(c.Fingerprint())
+		if !v.hasRecords() || len(changes) == 0 {
+			return nil
+		}
+		err := replyError(t.cfg.CommitCommon(ctx, system.UsersSet(v.users.Revision(), changes...)))
+		if err != nil && !strings.Contains(err.Error(), system.ErrUsersChanged.Error()) {
+			return err
+		}
+		if barrierErr := t.cfg.Barrier(ctx); err == nil || barrierErr != nil {
+			return barrierErr
+		}
+		if !sleep.For(ctx, minBackoff) {
+			return ctx.Err()
+		}
+	}
+}
+
 // AcceptUsers records that the node's configuration now has the users of c, which ACL LOAD or ACL SAVE has made
 // equal to the cluster's. The next start then does not take them for edits.
 func (t *Tracker) AcceptUsers(ctx context.Context, c *Configuration) {
@@ -149,7 +171,7 @@ func (t *Tracker) AcceptUsers(ctx context.Context, c *Configuration) {
 				next[item] = d
 			}
 		}
-		r.Items = next
+		r.Items, r.Fingerprint, r.Since = next, c.Fingerprint(), t.cfg.Users.Revision()
 	})
 	t.saveOrWarn()
 	_ = t.record(ctx, nil) // Run retries

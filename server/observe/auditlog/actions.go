@@ -153,6 +153,9 @@ func (d *describer) system(a *fsm.Action) {
 
 func (d *describer) users(before, after *system.Users) {
 	for u := range before.Diff(after) {
+		if users.IsMarker(u.Name) {
+			continue
+		}
 		name := userName(u)
 		if u.Rules == "" || u.Rules == users.Tombstone {
 			d.add("user", "action", "remove", "name", name)

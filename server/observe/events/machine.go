@@ -87,6 +87,9 @@ func diffMembers(before, after *system.State, report func(id, text string)) {
 
 func diffUsers(before, after *system.Users, report func(name, text string)) {
 	for u := range before.Diff(after) {
+		if users.IsMarker(u.Name) {
+			continue
+		}
 		if u.Rules == "" || u.Rules == users.Tombstone {
 			report(u.Name, "user "+u.Name+" deleted")
 		} else {
