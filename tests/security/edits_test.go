@@ -295,13 +295,17 @@ func TestOutdatedRecordIsNoEdit(t *testing.T) {
 func TestRemovedFlagOpensOnlyWhatAnEditClosed(t *testing.T) {
 	t.Parallel()
 	n := nodeWith(t, "node1").Start().WaitReady(proc.Timeout)
+	n.MustDo("SET", "k", "v")
 	restart(n, "--requirepass", password)
+	n.MustDo("GET", "k")
 	restart(n)
 	n.AwaitLog(t, "WARN", "opens the cluster")
 	for _, byCommand := range []string{password, "lost"} {
 		dialAs(t, n, "default", password).last("CONFIG SET requirepass " + byCommand)()
 		restart(n, "--requirepass", password)
+		n.MustDo("GET", "k")
 		restart(n)
+		n.MustDo("GET", "k")
 		wantClosed(t, n)
 	}
 }
