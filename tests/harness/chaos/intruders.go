@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
 )
 
-// password is the default user's. It is only in the log, so a node with an empty disk starts without it.
+// password is the default user's. It is only in the log, so a node with an empty disk does not require it.
 const password = "chaos"
 
 // lockOut sets the password, and creates and deletes the user of an intruder.

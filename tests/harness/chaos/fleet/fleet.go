@@ -27,7 +27,7 @@ type Options struct {
 	Flags  []string // added to the nodes' command lines
 	// Wrapper is put before the nodes' command lines; see cgroup.Group.Wrapper.
 	Wrapper []string
-	// Password is what the fleet's clients log in with. A node without a password accepts it too.
+	// Password is what the fleet's clients log in with, and its nodes join with. A node without a password accepts it too.
 	Password string
 	Keys     *proc.KeyRotation     // nil for no encryption
 	Tiering  *proc.TieringRotation // nil for no data tiering; a Release has none

@@ -152,10 +152,29 @@ func (n *Node) command(extra []string) (*exec.Cmd, error) {
 	if n.opts.Release == "" {
 		args = append(args, n.opts.Tiering.Flags()...)
 	}
-	args = slices.Concat(n.opts.Wrapper, []string{cmp.Or(n.opts.Release, n.opts.Binary)}, args)
+	binary := cmp.Or(n.opts.Release, n.opts.Binary)
+	if n.opts.Password != "" && hasJoinPassword(binary) {
+		args = append(args, "--join-password", n.opts.Password)
+	}
+	args = slices.Concat(n.opts.Wrapper, []string{binary}, args)
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = append(proc.Environ(), env...)
 	return cmd, nil
+}
+
+// joinPasswordSupport caches hasJoinPassword by the binary's path.
+var joinPasswordSupport sync.Map
+
+// hasJoinPassword reports whether a binary has the flag --join-password. One without it joins without a password.
+func hasJoinPassword(binary string) bool {
+	has, known := joinPasswordSupport.Load(binary)
+	if !known {
+		cmd := exec.Command(binary, "config", "--node-id", "node1", "--join-password", "any")
+		cmd.Env = proc.Environ()
+		has = cmd.Run() == nil
+		joinPasswordSupport.Store(binary, has)
+	}
+	return has.(bool)
 }
 
 // Kill sends SIGKILL and waits for the process to exit.
