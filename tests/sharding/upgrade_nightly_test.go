@@ -57,12 +57,19 @@ func TestGroupFollowsTheOthers(t *testing.T) {
 	s := proc.ShardedOf(t, proc.ClusterOf(t, home))
 	g2 := s.Add("g2", 1).Nodes[0]
 	s.WaitBalanced()
+
+	// No group may require a cluster secret that another one cannot have.
 	restartWith(g2, proc.BuildVersion12(t))
 	restartWith(home, "", "--auto-upgrade")
-	awaitVersion(t, feature.Newest, home)
-	awaitReply(t, home, "partly finalized", "RAFT.DOCTOR")
+	home.AwaitLog(t, "will be raised", "the cluster secret")
 	restartWith(g2, "")
-	awaitVersion(t, feature.Newest, g2)
+	awaitVersion(t, feature.Newest, home, g2)
+
+	restartWith(home, proc.BuildNext(t), "--auto-upgrade")
+	awaitVersion(t, feature.Newest+1, home)
+	awaitReply(t, home, "partly finalized", "RAFT.DOCTOR")
+	restartWith(g2, proc.BuildNext(t))
+	awaitVersion(t, feature.Newest+1, g2)
 }
 
 func TestJoinAndRecoverKeepTheVersion(t *testing.T) {
