@@ -392,3 +392,16 @@ func TestSyncedFileIsNoEditInAnotherGroup(t *testing.T) {
 	restart(g2)
 	wantLogin(t, home, "added", "pw", true)
 }
+
+func TestRollbackOutdatesRecord(t *testing.T) {
+	t.Parallel()
+	n := nodeWith(t, "node1")
+	for _, step := range [][2]string{{proc.BuildPrevious(t), "100mb"}, {"", "100mb"}, {proc.BuildPrevious(t), "200mb"}} {
+		n.Binary = step[0]
+		n.Start("--maxmemory", step[1]).WaitReady(proc.Timeout).MustDo("CONFIG", "SET", "maxmemory", "300mb")
+		n.Term()
+	}
+	n.Binary = ""
+	n.Start("--maxmemory", "200mb").WaitReady(proc.Timeout).MustDo("SET", "k", "v")
+	wantConfig(t, n, "maxmemory", fmt.Sprint(300<<20))
+}

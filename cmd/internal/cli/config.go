@@ -107,6 +107,22 @@ func directoryOf(cfg *config.Config, keys *keyring.Keyring) server.Directory {
 	}
 }
 
+// earlierStarts returns the nonces of the data directory's latest starts, or nil. The node reports any error when it
+// opens the directory.
+func earlierStarts(cfg *config.Config) []uint64 {
+	if _, err := os.Stat(filepath.Join(cfg.DataDir, datadir.StartsFileName)); err != nil {
+		return nil
+	}
+	dir, err := datadir.Open(cfg.DataDir, cfg.NodeID)
+	if err != nil {
+		return nil
+	}
+	defer dir.Close()
+	file, starts, _ := dir.OpenStarts()
+	file.Close()
+	return starts.Words
+}
+
 // cell quotes text if it is empty or would not be shown faithfully.
 func cell(text string) string {
 	if quoted := strconv.Quote(text); text == "" || quoted[1:len(quoted)-1] != text || strings.TrimSpace(text) != text {

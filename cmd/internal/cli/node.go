@@ -238,6 +238,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	if err := p.loadRedisFiles(); err != nil {
 		return err
 	}
+	starts := earlierStarts(p.cfg) // before the node locks the directory
 	if err := p.openNode(); err != nil {
 		return err
 	}
@@ -272,7 +273,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		startup := startupOf(p.cfg)
 		startup.Reported = p.reportedSettings(startup.Reported)
 		startup.Directory = directoryOf(p.cfg, p.keys)
-		startup.Directory.Reopened = p.restarted.happened
+		startup.Directory.Reopened, startup.Directory.Starts = p.restarted.happened, starts
 		if err = p.server.Configure(startup); err == nil {
 			p.node.SetRequiresLogin(p.server.RequiresLogin())
 			p.node.SetLogins(p.server.Logins)

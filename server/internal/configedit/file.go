@@ -3,6 +3,7 @@ package configedit
 import (
 	"encoding/json"
 	"os"
+	"slices"
 
 	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
@@ -17,6 +18,8 @@ type Directory struct {
 	Initialized, Joiner bool
 	// Reopened is set if the process has run a server before, and has not read its configuration again.
 	Reopened bool
+	// Starts holds a nonce for each of the directory's latest starts before this one, oldest first. Every binary adds one.
+	Starts []uint64
 }
 
 // localRecord is the node's own record of its configuration. It is stored as JSON, so field names are part of the
@@ -29,6 +32,8 @@ type localRecord struct {
 	// the cluster's users at which it first did.
 	Fingerprint string `json:",omitempty"`
 	Since       uint64 `json:",omitempty"`
+	// After is the last of Directory.Starts when the record was made.
+	After uint64 `json:",omitempty"`
 	// Pending holds the edits that are not committed yet.
 	Pending map[string]edit `json:",omitempty"`
 	// Unknown is set until the node has made up for a start at which it had data but no record.
@@ -76,13 +81,22 @@ func (d Directory) write(text []byte) error {
 	return atomicfile.Write(d.File, text)
 }
 
+// isStale reports whether the directory has had a start besides the one that made r. That was a binary that keeps no
+// record, so the node may have run with another configuration since.
+func (d Directory) isStale(r *localRecord) bool {
+	return len(d.Starts[slices.Index(d.Starts, r.After)+1:]) > 1
+}
+
 // atStart returns the record of a node that starts with c. last is its record until now, or nil.
 func (d Directory) atStart(last *localRecord, c *Configuration) localRecord {
 	r := localRecord{Items: c.items(), HasACLFile: c.HasACLFile, RequirePass: userDigest(passwordItem, c.Undefined), Pending: make(map[string]edit)}
+	if len(d.Starts) > 0 {
+		r.After = d.Starts[len(d.Starts)-1]
+	}
 	switch {
 	case !d.Initialized, last != nil && d.Joiner && !last.Member && !last.Unknown: // a new node edits nothing
 		return r
-	case last == nil:
+	case last == nil, d.isStale(last):
 		r.Unknown = true
 		return r
 	case d.Reopened:

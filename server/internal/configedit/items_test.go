@@ -42,17 +42,20 @@ func TestEditsAtStart(t *testing.T) {
 		last            *localRecord
 		edited, unknown bool
 	}{
-		"empty directory":     {},
-		"no cluster yet":      {last: &localRecord{Items: other}},
-		"no record":           {dir: Directory{Initialized: true, Joiner: true}, unknown: true},
-		"unchanged":           {dir: Directory{Initialized: true}, last: &localRecord{Items: same}},
-		"edited":              {dir: Directory{Initialized: true}, last: &localRecord{Items: other}, edited: true},
-		"still pending":       {dir: Directory{Initialized: true}, last: &localRecord{Items: same, Pending: map[string]edit{item: {}}}, edited: true},
-		"taken back":          {dir: Directory{Initialized: true}, last: &localRecord{Items: other, Pending: map[string]edit{item: {Was: same[item]}}}},
-		"taken back too late": {dir: Directory{Initialized: true}, last: &localRecord{Items: other, Pending: map[string]edit{item: {Was: same[item], Confirmed: true}}}, edited: true},
-		"never admitted":      {dir: Directory{Initialized: true, Joiner: true}, last: &localRecord{Items: other}},
-		"admitted":            {dir: Directory{Initialized: true, Joiner: true}, last: &localRecord{Items: other, Member: true}, edited: true},
-		"after a promotion":   {dir: Directory{Initialized: true, Reopened: true}, last: &localRecord{Items: other}},
+		"empty directory":         {},
+		"no cluster yet":          {last: &localRecord{Items: other}},
+		"no record":               {dir: Directory{Initialized: true, Joiner: true}, unknown: true},
+		"unchanged":               {dir: Directory{Initialized: true}, last: &localRecord{Items: same}},
+		"edited":                  {dir: Directory{Initialized: true}, last: &localRecord{Items: other}, edited: true},
+		"still pending":           {dir: Directory{Initialized: true}, last: &localRecord{Items: same, Pending: map[string]edit{item: {}}}, edited: true},
+		"taken back":              {dir: Directory{Initialized: true}, last: &localRecord{Items: other, Pending: map[string]edit{item: {Was: same[item]}}}},
+		"taken back too late":     {dir: Directory{Initialized: true}, last: &localRecord{Items: other, Pending: map[string]edit{item: {Was: same[item], Confirmed: true}}}, edited: true},
+		"edited after one start":  {dir: Directory{Initialized: true, Starts: []uint64{1, 2, 3}}, last: &localRecord{Items: other, After: 2}, edited: true},
+		"edited after a catch-up": {dir: Directory{Initialized: true, Starts: []uint64{3}}, last: &localRecord{Items: other, After: 2}, edited: true},
+		"after a rollback":        {dir: Directory{Initialized: true, Starts: []uint64{1, 2, 3}}, last: &localRecord{Items: other, After: 1}, unknown: true},
+		"never admitted":          {dir: Directory{Initialized: true, Joiner: true}, last: &localRecord{Items: other}},
+		"admitted":                {dir: Directory{Initialized: true, Joiner: true}, last: &localRecord{Items: other, Member: true}, edited: true},
+		"after a promotion":       {dir: Directory{Initialized: true, Reopened: true}, last: &localRecord{Items: other}},
 	} {
 		r := tt.dir.atStart(tt.last, c)
 		if edited := slices.Contains(slices.Collect(maps.Keys(r.Pending)), item); edited != tt.edited || r.Unknown != tt.unknown {
