@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -22,13 +23,16 @@ type Directory = configedit.Directory
 // topicACLFileSynced carries the fingerprint of an ACL file that ACL LOAD or ACL SAVE has made equal to the cluster's users.
 var topicACLFileSynced = api.NewTopic[string, api.Empty]("acl-file-synced", api.JSON{})
 
+// topicEvictionPolicy returns the name of the eviction policy in a node's configuration.
+var topicEvictionPolicy = api.NewTopic[api.Empty, string]("eviction-policy", api.JSON{})
+
 // trackEdits starts to compare the node's configuration with its record in st.Directory.
 func (s *Server) trackEdits(st Startup) {
 	sh := s.shared
 	s.startup, s.configuration = st, s.configurationOf(st)
 	s.edits.Store(configedit.New(configedit.Config{
 		NodeID: sh.NodeID, Machine: sh.Machine, Users: sh.Users, Log: sh.Log, Format: formatValue,
-		AwaitCopy: sh.Home.AwaitCopy, HoldEviction: sh.Evictor.Hold,
+		AwaitCopy: sh.Home.AwaitCopy, HoldEviction: sh.Evictor.Hold, Policies: s.configuredPolicies,
 		Barrier: func(ctx context.Context) error {
 			_, err := sh.Replicator.FollowerBarrier(ctx)
 			return err
@@ -39,12 +43,36 @@ func (s *Server) trackEdits(st Startup) {
 		},
 	}, st.Directory, s.configuration))
 	sh.ConfiguresUser = s.edits.Load().ConfiguresUser
+	api.Handle(sh.Queries, topicEvictionPolicy, func(context.Context, api.Empty) (string, error) { return s.configuredPolicy(), nil })
 	api.Handle(sh.Queries, topicACLFileSynced, func(ctx context.Context, fingerprint string) (api.Empty, error) {
 		if c, err := s.rereadConfiguration(); err == nil && c.Fingerprint() == fingerprint {
 			s.edits.Load().AcceptUsers(ctx, c)
 		}
 		return api.Empty{}, nil
 	})
+}
+
+func (s *Server) configuredPolicy() string {
+	if c, ok := s.configuration.Settings[system.MaxMemoryPolicy]; ok {
+		return system.Policies[c.N]
+	}
+	return system.NoEviction
+}
+
+// configuredPolicies implements configedit.Config.Policies.
+func (s *Server) configuredPolicies(ctx context.Context) (own int64, others []int64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	replies, err := api.AskLive(ctx, s.shared.Queries, topicEvictionPolicy, api.Empty{})
+	for _, r := range replies {
+		if i := slices.Index(system.Policies, r.Value); r.Err == nil && r.Node != s.shared.NodeID && i >= 0 {
+			others = append(others, int64(i))
+		}
+	}
+	if len(others) == 0 {
+		return 0, nil, cmp.Or(err, errors.New("no member has reported its eviction policy"))
+	}
+	return int64(slices.Index(system.Policies, s.configuredPolicy())), others, nil
 }
 
 // configurationOf returns the cluster-wide part of st, whose users must have been defined.

@@ -260,6 +260,14 @@ func (m *editModel) addNode(n *modelNode) string {
 	}
 	files := values{"requirepass": m.inForce(n, "requirepass")}
 	m.edit(files, func(name string) bool { return isSetting(name) || isUser(name) && m.isConfigured(name) })
+	if _, stored := m.stored[system.MaxMemoryPolicy]; !stored { // otherwise the node would store the members' policy
+		files[system.MaxMemoryPolicy] = m.inForce(n, system.MaxMemoryPolicy)
+		for _, other := range m.nodes {
+			if m.inForce(other, system.MaxMemoryPolicy) != files[system.MaxMemoryPolicy] {
+				return m.restart(n)
+			}
+		}
+	}
 	added := m.newNode(files)
 	added.Flags = append(added.Flags, "--join", m.cluster.Leader().Raft)
 	m.cluster.Add(added.Start())

@@ -405,3 +405,13 @@ func TestRollbackOutdatesRecord(t *testing.T) {
 	n.Start("--maxmemory", "200mb").WaitReady(proc.Timeout).MustDo("SET", "k", "v")
 	wantConfig(t, n, "maxmemory", fmt.Sprint(300<<20))
 }
+
+func TestNewNodeTakesEvictionPolicy(t *testing.T) {
+	t.Parallel()
+	first := nodeWith(t, "node1", "--maxmemory", "1gb").Start().WaitReady(proc.Timeout)
+	fillCache(first)
+	added := nodeWith(t, "node2", "--join", first.Raft, "--maxmemory", "2mb", "--maxmemory-policy", "allkeys-lru", "--leader-priority", "9").Start()
+	awaitReply(t, added, "role:master", "INFO", "replication")
+	awaitReply(t, added, "noeviction", "CONFIG", "GET", "maxmemory-policy")
+	awaitReply(t, added, "100", "DBSIZE")
+}

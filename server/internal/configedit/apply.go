@@ -51,9 +51,9 @@ func (t *Tracker) Apply(ctx context.Context) bool {
 		r.Since = min(r.Since, revision) // a recovery may have lost revisions
 	})
 	t.saveOrWarn()
-	t.cfg.HoldEviction(false)
+	t.cfg.HoldEviction(t.current().Joining)
 	t.cfg.Users.EndEdits()
-	_ = t.record(ctx, nil) // Run retries
+	_, _ = t.record(ctx, nil), t.adoptPolicy(ctx) // Run retries
 	return true
 }
 

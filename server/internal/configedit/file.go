@@ -40,6 +40,8 @@ type localRecord struct {
 	Unknown bool `json:",omitempty"`
 	// Member is set once the node has caught up with a cluster.
 	Member bool `json:",omitempty"`
+	// Joining is set until a new node has compared its eviction policy with that of the other members.
+	Joining bool `json:",omitempty"`
 	// InForce is the last result of Tracker.Describe, for raftkv config.
 	InForce []diagnosis.Setting `json:",omitempty"`
 }
@@ -95,6 +97,7 @@ func (d Directory) atStart(last *localRecord, c *Configuration) localRecord {
 	}
 	switch {
 	case !d.Initialized, last != nil && d.Joiner && !last.Member && !last.Unknown: // a new node edits nothing
+		r.Joining = d.File != ""
 		return r
 	case last == nil, d.isStale(last):
 		r.Unknown = true
@@ -103,7 +106,7 @@ func (d Directory) atStart(last *localRecord, c *Configuration) localRecord {
 		r.Items = last.Items
 	}
 	r.Unknown, r.Member, r.InForce = last.Unknown, last.Member, last.InForce
-	r.Fingerprint, r.Since = last.Fingerprint, last.Since
+	r.Fingerprint, r.Since, r.Joining = last.Fingerprint, last.Since, last.Joining
 	for item, e := range last.Pending {
 		r.Pending[item] = e
 	}

@@ -47,6 +47,9 @@ type Config struct {
 	AwaitCopy func(context.Context) bool
 	// CommitCommon commits a system command in all groups, and CommitLocal in the node's own group. Both return the reply.
 	CommitCommon, CommitLocal func(context.Context, api.Command) ([]byte, error)
+	// Policies returns the configured eviction policies of this node and of at least one other member, as indexes into
+	// system.Policies.
+	Policies func(context.Context) (own int64, others []int64, err error)
 	// HoldEviction stops or resumes the node's evictions.
 	HoldEviction func(hold bool)
 }
@@ -84,7 +87,7 @@ func New(cfg Config, dir Directory, own *Configuration) *Tracker {
 	t.local = dir.atStart(last, own)
 	if edits := t.candidates(t.view()); len(edits) > 0 {
 		t.failClosed(edits)
-	} else if _, ok := own.Settings[system.MaxMemoryPolicy]; ok && t.local.Unknown { // the stored policy is not loaded yet
+	} else if _, ok := own.Settings[system.MaxMemoryPolicy]; t.local.Joining || ok && t.local.Unknown { // the stored policy is not loaded yet
 		cfg.HoldEviction(true)
 	}
 	t.saveOrWarn()
@@ -95,7 +98,7 @@ func New(cfg Config, dir Directory, own *Configuration) *Tracker {
 func (t *Tracker) Run(ctx context.Context) {
 	for backoff := minBackoff; ; {
 		var retry <-chan time.Time
-		if err := errors.Join(t.record(ctx, nil), t.refreshFile()); err != nil {
+		if err := errors.Join(t.record(ctx, nil), t.adoptPolicy(ctx), t.refreshFile()); err != nil {
 			t.cfg.Log.Debug("cannot record the configuration; retrying", "error", err)
 			retry, backoff = time.After(backoff), min(2*backoff, maxBackoff)
 		}
