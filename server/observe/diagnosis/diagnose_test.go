@@ -242,3 +242,12 @@ func TestOverrideIsReportedOnceForAllNodes(t *testing.T) {
 		t.Errorf("got %+v", f)
 	}
 }
+
+func TestDifferingSettingsNameTheUnstored(t *testing.T) {
+	list := []Setting{{Name: "maxmemory", Configured: "1", DiffersOn: []string{"b"}}, {Name: "move-rate", Stored: true, DiffersOn: []string{"b"}}}
+	r := Report{Cluster: Cluster{Members: []Member{{ID: "a", Voter: true, Node: &Node{Settings: list}}, {ID: "b", Voter: true}}}}
+	r.checkEdits()
+	if f := r.Findings; len(f) != 1 || !strings.Contains(f[0].Cause, "no value for maxmemory, so") {
+		t.Errorf("got %+v", f)
+	}
+}

@@ -97,7 +97,7 @@ func (r *Report) checkSettings() {
 // checkEdits reports the edits that are not committed yet, and the configurations that disagree. A disagreement is only a
 // notice while one value is in force, because every rolling restart with an edit passes through it.
 func (r *Report) checkEdits() {
-	var names, nodes []string
+	var names, unstored, nodes []string
 	severity := Notice
 	for _, m := range r.reporting() {
 		var pending []string
@@ -110,7 +110,7 @@ func (r *Report) checkEdits() {
 			}
 			names, nodes = append(names, s.Name), append(append(nodes, m.ID), s.DiffersOn...)
 			if !s.Stored && r.isVoter(m.ID) && slices.ContainsFunc(s.DiffersOn, r.isVoter) {
-				severity = Warning
+				severity, unstored = Warning, append(unstored, s.Name)
 			}
 		}
 		if len(pending) > 0 {
@@ -129,7 +129,8 @@ func (r *Report) checkEdits() {
 	nodes = slices.Compact(nodes)
 	cause := fmt.Sprintf("The configurations of %s disagree on %s.", list(nodes), strings.Join(slices.Compact(names), ", "))
 	if severity == Warning {
-		cause += " The cluster has stored no value, so the one in force changes with the leader."
+		slices.Sort(unstored)
+		cause += fmt.Sprintf(" The cluster has stored no value for %s, so the one in force changes with the leader.", strings.Join(slices.Compact(unstored), ", "))
 	}
 	r.add(Finding{
 		Code: SettingsDiffer, Severity: severity, Nodes: nodes, Cause: cause,
