@@ -18,8 +18,8 @@ const (
 	maxConfigDigest = 64
 )
 
-// Configs records what the members' configurations said when they last started, so that an edit can be told from
-// a restored disk. This package treats the names of items and their digests as opaque text. A Configs is immutable,
+// Configs records what the members' configurations said when they last started, so that a restored disk is not
+// taken for an edit. This package treats the names of items and their digests as opaque text. A Configs is immutable,
 // and stored as JSON, so field names are part of the format. A nil *Configs is empty.
 type Configs struct {
 	Nodes []NodeConfig `json:",omitempty"` // ordered by ID

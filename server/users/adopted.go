@@ -10,7 +10,7 @@ import (
 )
 
 // The home group logs the users of its configuration, so that the other groups get them. It marks those records, so
-// that they can be told from the work of a command. The mark is a first rule without effect.
+// that they differ from those of a command. The mark is a first rule without effect.
 const (
 	storedPrefix = "as-given\n"
 	markedPrefix = storedPrefix + "off\n"

@@ -188,7 +188,7 @@ func (t *Tracker) logKept(v *view, item string) {
 }
 
 // warnOfUnlistedUsers names the users that may have been removed from the ACL file while the node had no record. They
-// cannot be told from users that ACL SETUSER has created.
+// are indistinguishable from users that ACL SETUSER has created.
 func (t *Tracker) warnOfUnlistedUsers() {
 	const maxNames = 20
 	names := slices.DeleteFunc(t.cfg.Users.Table().Names(), func(name string) bool { return t.own.Users[name] != nil })
