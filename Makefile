@@ -2,10 +2,20 @@
 export GO ?= go
 # Debug information slows down compiling and linking. To use a debugger, run go build ./cmd/raftkv instead.
 # With -trimpath, all clones on a machine share their compiled packages.
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false -trimpath
+BUILD_FLAGS := -gcflags=all=-dwarf=false -trimpath '-toolexec=sh "$(CURDIR)/tests/tools/toolexec.sh"'
+# No request runs in these packages, and they compile a third faster without inlining. make release inlines everywhere.
+NOT_INLINED := github.com/alecthomas/kong github.com/aws github.com/goccy/go-yaml github.com/minio/minio-go \
+	github.com/pandatix github.com/prometheus/common github.com/prometheus/procfs github.com/redis/go-redis \
+	github.com/tinylib go.yaml.in google.golang.org/protobuf github.com/raftkv/raftkv/tests
+# These parts of the tests generate load or compute.
+INLINED := $(addprefix github.com/raftkv/raftkv/tests/,harness/bench harness/chaos/check model support)
+BUILD_FLAGS += $(NOT_INLINED:%='-gcflags=%/...=-dwarf=false -l') $(INLINED:%=-gcflags=%/...=-dwarf=false)
+export GOFLAGS := $(shell $(GO) env GOFLAGS) $(BUILD_FLAGS)
+# As in a release. Only the race detector needs cgo.
+export CGO_ENABLED := 0
 COMMIT := $(shell git describe --always --dirty --abbrev=12 2>/dev/null || echo unknown)
 LDFLAGS := -w -X github.com/raftkv/raftkv/cmd/internal/config.commit=$(COMMIT)
-TEST := $(GO) tool -modfile="$(CURDIR)/tests/tools/go.mod" gotestsum --format-hide-empty-pkg -- -toolexec="sh \"$(CURDIR)/tests/tools/toolexec.sh\""
+TEST := env TMPDIR="$(shell sh tests/tools/tmpdir.sh)" $(GO) tool -modfile="$(CURDIR)/tests/tools/go.mod" gotestsum --format-hide-empty-pkg --
 LONG_TEST := $(GO) test -tags integration,nightly -count=1 -timeout 2h -v
 TAGGED := sh "$(CURDIR)/tests/tools/tagged.sh"
 # These repeat one sequence of file operations for each point of failure; make test runs them.
@@ -57,8 +67,8 @@ test: ## run the quick tier of tests; needs only Go
 lint: ## run gofmt, go vet, staticcheck, go mod tidy, Biome, Ruff, javac and TypeScript
 	@sh tests/tools/lint.sh
 race: ## run most quick tests of concurrent code under the race detector
-	@GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race -timeout 20m -skip '^($(RACE_SKIP))$$' ./cluster/... ./server/...
-	@tests=$$(sh tests/tools/concurrent.sh) && GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race $$tests
+	@CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race -timeout 20m -skip '^($(RACE_SKIP))$$' ./cluster/... ./server/...
+	@tests=$$(sh tests/tools/concurrent.sh) && CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race $$tests
 deps: ## install what the targets below need, with apt-get, npm, pip, Maven and micromamba
 	@sh tests/tools/deps.sh $(or $(FOR),integration)
 integration: ## test with real Redis, frameworks, the manual's examples and upgrades; needs root

@@ -1,7 +1,8 @@
 #!/bin/sh
-# Runs a tool of the Go toolchain for go test -toolexec. Linking the test binaries is a quarter of the quick tier's CPU
-# time. The links already run in parallel, and each is a fifth cheaper on one thread and without garbage collection.
+# Runs a tool of the Go toolchain, for the option -toolexec. The compiler and the linker are each a sixth cheaper if they
+# collect no garbage. Links already run side by side, so each gets one thread.
 case $1 in
-*/link) export GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1GiB ;;
+*/compile | */vet) export GOGC=off GOMEMLIMIT=1GiB ;;
+*/link) export GOGC=off GOMEMLIMIT=1GiB GOMAXPROCS=1 ;;
 esac
 exec "$@"
