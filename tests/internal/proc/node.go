@@ -68,6 +68,13 @@ func NewNode(tb testing.TB, id string, flags ...string) *Node {
 	return n
 }
 
+// longTimeouts precedes every node's own flags, so that a busy machine causes no election and no refusal. A test that
+// measures a failover passes ShortTimeouts.
+var longTimeouts = []string{"--network", "wan"}
+
+// ShortTimeouts holds the flags for the timeouts that a user gets by default.
+var ShortTimeouts = []string{"--network", "lan"}
+
 // Start starts the process. The extra flags apply to this start only.
 func (n *Node) Start(extra ...string) *Node {
 	n.tb.Helper()
@@ -83,7 +90,7 @@ func (n *Node) start(extra []string) error {
 	if binary == "" {
 		binary = Build(n.tb)
 	}
-	args = slices.Concat(args, storeFlagsFor(binary), n.Keys.Flags(), n.Tiering.Flags())
+	args = slices.Concat(args, supportedFlags(binary, slices.Concat(longTimeouts, StoreFlags())), n.Keys.Flags(), n.Tiering.Flags())
 	cmd := exec.Command(binary, append(append(args, n.Flags...), extra...)...)
 	cmd.Env = append(Environ(), n.Env...)
 	return n.Launch(cmd)

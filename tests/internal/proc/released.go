@@ -25,14 +25,17 @@ const (
 const PreviousVersion = 15
 
 const (
+	firstRelease     = "3b36c6f"
+	version12Release = "e7173e3"
+	version13Release = "8754700"
 	version14Release = "a2d0ee5c"
 	previousRelease  = "168635d2"
 )
 
 var (
-	released  = lazy(ReleasedEnv, func() (string, error) { return buildRelease(ReleasedEnv, "3b36c6f") })
-	version12 = lazy(Version12Env, func() (string, error) { return buildRelease(Version12Env, "e7173e3") })
-	version13 = lazy(Version13Env, func() (string, error) { return buildRelease(Version13Env, "8754700") })
+	released  = lazy(ReleasedEnv, func() (string, error) { return buildRelease(ReleasedEnv, firstRelease) })
+	version12 = lazy(Version12Env, func() (string, error) { return buildRelease(Version12Env, version12Release) })
+	version13 = lazy(Version13Env, func() (string, error) { return buildRelease(Version13Env, version13Release) })
 	version14 = lazy(Version14Env, func() (string, error) { return buildRelease(Version14Env, version14Release) })
 	previous  = lazy(PreviousEnv, PreviousBinary)
 )
@@ -80,18 +83,21 @@ func BuildCommit(commit, dir string) (string, error) {
 	return path, goBuild(dir, "-o", path, "./cmd/raftkv")
 }
 
-// releasedName is the file name of the binaries that buildRelease builds.
-const releasedName = "released"
+// missingFlags lists the default flags of the tests' nodes that a release does not know.
+var missingFlags = map[string][]string{
+	firstRelease:     {"--network", "--data-tiering", "--data-tiering-memory"},
+	version12Release: {"--data-tiering", "--data-tiering-memory"},
+	version13Release: {"--data-tiering", "--data-tiering-memory"},
+}
 
-// storeFlagsFor is StoreFlags for a binary. The releases below cluster version 14 have no data tiering.
-func storeFlagsFor(binary string) []string {
-	flags := StoreFlags()
-	release := filepath.Base(filepath.Dir(binary))
-	old := filepath.Base(binary) == releasedName && release != version14Release && release != previousRelease
-	if at := slices.Index(flags, "--data-tiering"); at >= 0 && old {
-		return flags[:at] // StoreFlags puts them last
+// supportedFlags returns the pairs of flag and value that a binary knows.
+func supportedFlags(binary string, flags []string) (known []string) {
+	for pair := range slices.Chunk(flags, 2) {
+		if !slices.Contains(missingFlags[filepath.Base(filepath.Dir(binary))], pair[0]) {
+			known = append(known, pair...)
+		}
 	}
-	return flags
+	return known
 }
 
 // buildRelease builds in the user's cache directory. A commit never changes, so all clones can
@@ -107,11 +113,18 @@ func buildRelease(env, release string) (string, error) {
 		return "", err
 	}
 	defer unlock()
+	path := filepath.Join(dir, "released")
+	if _, err := os.Stat(path); err == nil {
+		return path, nil
+	}
 	if err := unpackCommit(release, dir); err != nil {
 		return "", fmt.Errorf("%w; clone the full history, or name a binary of that commit in %s", err, env)
 	}
-	path := filepath.Join(dir, releasedName)
-	return path, goBuild(dir, unoptimized, "-o", path, "./cmd/server")
+	partial := path + ".partial" // an interrupted build must not pass for a finished one
+	if err := goBuild(dir, unoptimized, "-o", partial, "./cmd/server"); err != nil {
+		return "", err
+	}
+	return path, os.Rename(partial, path)
 }
 
 func unpackCommit(commit, dir string) error {
