@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tmpdir"
 )
 
 var ctx = context.Background()
@@ -18,7 +19,10 @@ var ctx = context.Background()
 // slowElections keeps a one-second stall from triggering an election.
 var slowElections = []string{"--network", "wan"}
 
-func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
+func TestMain(m *testing.M) {
+	tmpdir.UseDisk()
+	os.Exit(proc.Main(m))
+}
 
 // raftkv runs a subcommand and returns its output and exit status.
 func raftkv(t testing.TB, args ...string) (out string, status int) {

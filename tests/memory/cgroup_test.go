@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftkv/raftkv/tests/internal/cgroup"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tmpdir"
 )
 
 const mib = 1 << 20
@@ -20,6 +21,7 @@ func TestMain(m *testing.M) {
 	if warning := cgroup.FallbackWarning(); warning != "" {
 		fmt.Println(warning)
 	}
+	tmpdir.UseDisk() // files in memory would count against a node's limit
 	os.Exit(proc.Main(m))
 }
 
