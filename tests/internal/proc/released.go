@@ -21,6 +21,9 @@ const (
 	PreviousEnv  = "RAFTKV_TEST_PREVIOUS_BINARY"
 )
 
+// PreviousRelease is the commit of the latest release.
+const PreviousRelease = "168635d2"
+
 // PreviousVersion is the newest cluster version that the result of BuildPrevious supports.
 const PreviousVersion = 15
 
@@ -29,7 +32,6 @@ const (
 	version12Release = "e7173e3"
 	version13Release = "8754700"
 	version14Release = "a2d0ee5c"
-	previousRelease  = "168635d2"
 )
 
 var (
@@ -72,7 +74,7 @@ func BuildPrevious(tb testing.TB) string {
 }
 
 // PreviousBinary builds the latest release for a program that is not a test. It ignores PreviousEnv.
-func PreviousBinary() (string, error) { return buildRelease(PreviousEnv, previousRelease) }
+func PreviousBinary() (string, error) { return buildRelease(PreviousEnv, PreviousRelease) }
 
 // BuildCommit builds the binary of any commit with full optimization, in the empty directory dir.
 func BuildCommit(commit, dir string) (string, error) {

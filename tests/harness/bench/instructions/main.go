@@ -6,6 +6,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -13,9 +14,13 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
+	"strings"
 	"syscall"
 
 	"github.com/redis/go-redis/v9/logging"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 func main() {
@@ -23,31 +28,21 @@ func main() {
 	baseline := flag.String("baseline", "", "another binary to compare with, such as an older build")
 	profiles := flag.String("profiles", ".build/instructions", "directory for callgrind's profiles")
 	tiering := flag.Bool("tiering", false, "measure hot keys with data tiering, compared with the baseline or the same binary without it")
-	checkFile := flag.String("check", "", "fail if a count is over 5% above the one in this file")
-	recordFile := flag.String("record", "", "write the counts to this file")
+	commit := flag.String("commit", "", "a commit to build as the baseline")
+	check := flag.Bool("check", false, "fail if a count is over 5% above the baseline's, which defaults to the previous release")
 	flag.Parse()
 	logging.Disable() // go-redis logs every refused dial
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if *tiering && *baseline == "" {
-		baseline = binary
-	}
-	var err error
-	switch s := (subject{*binary, *tiering}); {
-	case *baseline != "" && *checkFile+*recordFile != "":
-		err = errors.New("the recorded counts are those of one binary without data tiering")
-	case *recordFile != "":
-		err = record(ctx, s, *profiles+"/raftkv", *recordFile)
-	case *checkFile != "":
-		err = check(ctx, s, *profiles+"/raftkv", *checkFile)
-	default:
-		err = run(ctx, s, *baseline, *profiles)
-	}
-	if err != nil {
+	c := comparison{subject{*binary, *tiering}, *baseline, *commit, *profiles, *check}
+	if err := c.run(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "instructions:", err)
 		os.Exit(1)
 	}
 }
+
+// maxRise is how far a checked count may exceed the baseline's.
+const maxRise = 0.05
 
 // A subject is what is measured.
 type subject struct {
@@ -55,23 +50,74 @@ type subject struct {
 	tiering bool
 }
 
-func run(ctx context.Context, s subject, baseline, profiles string) error {
+// A comparison measures a subject and its baseline in one run, because counts depend on the CPU and the Go release.
+type comparison struct {
+	subject
+	baseline, commit string // a binary, or a commit to build it from; both may be empty
+	profiles         string
+	check            bool
+}
+
+func (c comparison) run(ctx context.Context) error {
+	baseline, err := c.baselineBinary()
+	if err != nil {
+		return err
+	}
 	var theirs []count
 	failed := make(chan error, 1)
 	go func() { // the counts do not depend on the machine's load, so both binaries run at once
 		var err error
 		if baseline != "" {
-			theirs, err = measure(ctx, subject{binary: baseline}, profiles+"/baseline", workloads)
+			theirs, err = measure(ctx, subject{binary: baseline}, c.profiles+"/baseline", workloads)
 		}
 		failed <- err
 	}()
-	ours, err := measure(ctx, s, profiles+"/raftkv", workloads)
+	ours, err := measure(ctx, c.subject, c.profiles+"/raftkv", workloads)
 	if err = errors.Join(err, <-failed); err != nil {
 		return err
 	}
 	writeTable(os.Stdout, ours, theirs)
 	fmt.Println("\nThe spread is that of the middle samples. Above 5%, the machine was too busy to trust the row.")
-	fmt.Printf("To see where the instructions go: callgrind_annotate --auto=no %s/raftkv/get.out\n", profiles)
+	fmt.Printf("To see where the instructions go: callgrind_annotate --auto=no %s/raftkv/get.out\n", c.profiles)
+	if c.check {
+		return checkRise(ours, theirs)
+	}
+	return nil
+}
+
+// baselineBinary returns the binary to compare with, or "" if there is none.
+func (c comparison) baselineBinary() (string, error) {
+	switch {
+	case c.baseline != "" && c.commit != "":
+		return "", errors.New("the baseline is either a binary or a commit")
+	case c.baseline != "":
+		return c.baseline, nil
+	case c.commit == "" && c.tiering:
+		return c.binary, nil
+	case c.commit == "" && !c.check:
+		return "", nil
+	}
+	dir, err := filepath.Abs(filepath.Join(c.profiles, "source"))
+	if err != nil {
+		return "", err
+	}
+	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755)); err != nil {
+		return "", err
+	}
+	return proc.BuildCommit(cmp.Or(c.commit, proc.PreviousRelease), dir)
+}
+
+// checkRise returns an error that names the workloads whose counts exceed the baseline's by more than maxRise.
+func checkRise(counts, baseline []count) error {
+	var names []string
+	for i, c := range counts {
+		if c.value() > baseline[i].value()*(1+maxRise) {
+			names = append(names, c.name)
+		}
+	}
+	if len(names) > 0 {
+		return fmt.Errorf("more than %.0f%% above the baseline: %s", 100*maxRise, strings.Join(names, "; "))
+	}
 	return nil
 }
 
