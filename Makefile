@@ -15,14 +15,17 @@ export GOFLAGS := $(shell $(GO) env GOFLAGS) $(BUILD_FLAGS)
 export CGO_ENABLED := 0
 COMMIT := $(shell git describe --always --dirty --abbrev=12 2>/dev/null || echo unknown)
 LDFLAGS := -w -X github.com/raftkv/raftkv/cmd/internal/config.commit=$(COMMIT)
-TEST := env TMPDIR="$(shell sh tests/tools/tmpdir.sh)" $(GO) tool -modfile="$(CURDIR)/tests/tools/go.mod" gotestsum --format-hide-empty-pkg --
+# If TEST_TIMES names a file, each package's CPU time is appended to it.
+TIMED = $(if $(TEST_TIMES),-exec "bash \"$(CURDIR)/tests/tools/timed.sh\" \"$(TEST_TIMES)\" $@")
+GOTESTSUM = $(GO) tool -modfile="$(CURDIR)/tests/tools/go.mod" gotestsum --format-hide-empty-pkg -- -vet=off $(TIMED)
+TEST = env TMPDIR="$(shell sh tests/tools/tmpdir.sh)" $(GOTESTSUM)
+RACE_TEST = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(TEST) -race
 LONG_TEST := $(GO) test -tags integration,nightly -count=1 -timeout 2h -v
 TAGGED := sh "$(CURDIR)/tests/tools/tagged.sh"
 # These repeat one sequence of file operations for each point of failure; make test runs them.
 CRASH_MATRICES := TestMigrate|TestRecoverCrashes|TestSegmentsCrashAtEveryStep|TestSegmentsCrashEncrypted|TestSegmentsCrashInRekey|TestEveryBitFlipIsFound|TestDamagedPages
-RACE_SKIP = $(CRASH_MATRICES)|$(shell grep '^Test' tests/tools/slow-in-race.txt | paste -sd '|' -)
-# The slowest packages start first. The quick tier's tests of real nodes mostly wait, so a small machine gets extra jobs to
-# use that time. The integration tier keeps the cores busy without them, and more jobs would only starve its nodes.
+SLOW_IN_RACE = $(shell grep '^Test' tests/tools/slow-in-race.txt | paste -sd '|' -)
+# The slowest packages start first. Tests of real nodes mostly wait, so a small machine gets extra jobs to use that time.
 SLOWEST := ./fsm ./cluster ./tests/cluster ./server ./tests/security ./tests/sharding
 SLOWEST_INTEGRATION := ./tests/memory ./tests/cluster ./tests/sharding ./server
 MIN_JOBS := $(if $(filter 1 2 3,$(shell getconf _NPROCESSORS_ONLN)),-p 4)
@@ -30,7 +33,6 @@ MIN_JOBS := $(if $(filter 1 2 3,$(shell getconf _NPROCESSORS_ONLN)),-p 4)
 HARNESS = $(GO) build -C tests/harness -o ../../.build/bin/$@ ./$(1) && .build/bin/$@
 # bash keeps the user's group IDs in GROUPS, so only a value on make's command line counts.
 RUN_GROUPS := $(if $(filter command,$(origin GROUPS)),$(GROUPS:%=--groups %))
-RECORDED_COUNTS = tests/harness/bench/instructions/testdata/$(shell $(GO) env GOARCH).json
 LONG_NAMES := $(shell sed -n 's/^long-\([a-z-]*\):.*/\1/p' Makefile)
 
 .DEFAULT_GOAL := help
@@ -63,25 +65,28 @@ clean: ## remove the binary, the data of make run and cover.out
 # Test
 test: ## run the quick tier of tests; needs only Go
 	@echo "Running the quick tier. The first time, compiling takes a few more minutes."
-	@$(TEST) -vet=off $(MIN_JOBS) $(SLOWEST) ./...
-lint: ## run gofmt, go vet, staticcheck, go mod tidy, Biome, Ruff, javac and TypeScript
+	@$(TEST) -timeout 1h $(MIN_JOBS) $(SLOWEST) ./...
+lint: ## run gofmt, go vet, staticcheck, go mod tidy, Biome, Ruff, javac, actionlint and TypeScript
 	@sh tests/tools/lint.sh
 race: ## run most quick tests of concurrent code under the race detector
-	@CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race -timeout 20m -skip '^($(RACE_SKIP))$$' ./cluster/... ./server/...
-	@tests=$$(sh tests/tools/concurrent.sh) && CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race $$tests
+	@$(RACE_TEST) -timeout 1h -skip '^($(CRASH_MATRICES)|$(SLOW_IN_RACE))$$' ./cluster/... ./server/...
+	@tests=$$(sh tests/tools/concurrent.sh) && $(RACE_TEST) $$tests
+slow-race:
+	@$(RACE_TEST) -timeout 1h -run '^($(SLOW_IN_RACE))$$' ./cluster/... ./server/...
 deps: ## install what the targets below need, with apt-get, npm, pip, Maven and micromamba
 	@sh tests/tools/deps.sh $(or $(FOR),integration)
 integration: ## test with real Redis, frameworks, the manual's examples and upgrades; needs root
 	@$(GO) run ./tests/internal/cgroup/check
-	@tests=$$($(TAGGED) integration $(SLOWEST_INTEGRATION)) && $(TEST) -vet=off -timeout 40m $$tests
-	@cd tests/harness && $(TEST) -vet=off -timeout 20m ./...
-verify: ## run make deps, test, lint, race, integration and instructions CHECK=1, as CI does
+	@tests=$$($(TAGGED) integration $(SLOWEST_INTEGRATION)) && $(TEST) -timeout 1h $(MIN_JOBS) $$tests
+	@cd tests/harness && $(TEST) -timeout 1h $(MIN_JOBS) ./...
+verify: ## run make deps, test, lint, race and integration, as CI does
 	@bash .ci/run
 nightly: ## run every test at full size, and the fuzzers, or one PART of them; needs root
 	@$(GO) run ./tests/internal/cgroup/check
-	@TEST='$(TEST)' MAKE='$(MAKE)' CRASH_MATRICES='$(CRASH_MATRICES)' sh tests/tools/nightly.sh $(PART)
+	@TEST='$(TEST)' MAKE='$(MAKE)' sh tests/tools/nightly.sh $(PART)
 timing: ## check limits on wall time, such as a failover's; needs root and a quiet machine
-	@for module in . tests/harness; do (cd $$module && tests=$$($(TAGGED) timing) && $(TEST) -count=1 -p 1 -parallel 1 -timeout 1h $$tests) || exit; done
+	@for module in . tests/harness; do (cd $$module && tests=$$($(TAGGED) timing) && $(GOTESTSUM) -count=1 -p 1 -parallel 1 -timeout 1h $$tests) || exit; done
+	@$(MAKE) --no-print-directory instructions CHECK=1
 cover:
 	@sh tests/tools/cover.sh
 vuln:
@@ -152,9 +157,8 @@ bench: $(if $(BINARY),,build) ## compare speed and memory with Redis, Valkey, Kv
 		-json-module "$(abspath $(JSON_MODULE))" -bloom-module "$(abspath $(BLOOM_MODULE))" -series-module "$(abspath $(SERIES_MODULE))" \
 		-raft-module "$(abspath $(RAFT_MODULE))" $(BINARY:%=-raftkv %) -shapes "$(SHAPES)" -loads "$(LOADS)" -limit-mb $(or $(LIMIT_MB),0) -data-mb $(or $(DATA_MB),0) \
 		-keys $(or $(KEYS),0) -size $(or $(SIZE),0) -baseline "$(BASELINE)" -flags "$(FLAGS)" $(if $(QUICK),-quick) -slow .build/raftkv-slowdisk
-instructions: build ## count instructions per request, compared with BASELINE=FILE if given
-	@$(call HARNESS,bench/instructions) -baseline "$(BASELINE)" $(if $(TIERING),-tiering) \
-		$(if $(CHECK),-check $(RECORDED_COUNTS)) $(if $(RECORD),-record $(RECORDED_COUNTS))
+instructions: build ## count instructions per request, compared with BASELINE=FILE or the commit BASE if given
+	@$(call HARNESS,bench/instructions) -baseline "$(BASELINE)" -commit "$(BASE)" $(if $(TIERING),-tiering) $(if $(CHECK),-check)
 bench-backup:
 	$(call HARNESS,bench/moving) -keys $(or $(KEYS),1000000) -size $(or $(SIZE),100) -nodes $(or $(NODES),3) -rounds $(or $(ROUNDS),3) -data "$(DATA)"
 

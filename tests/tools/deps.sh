@@ -127,6 +127,7 @@ linters() {
 	java_programs
 	node_packages tests/tools lint/node
 	python_packages tests/tools lint/python
+	conda actionlint actionlint
 }
 
 integration() {
@@ -154,7 +155,6 @@ integration() {
 	# The browser and its driver, for tests/console.
 	debian chromium
 	node_packages tests/console/testdata console
-	conda actionlint actionlint
 	# The shells of the drop-in image, for tests/packaging.
 	sh cmd/packaging/image-drop-in/fetch.sh "$(dpkg --print-architecture)"
 }

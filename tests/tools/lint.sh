@@ -38,6 +38,9 @@ format="java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -jar .build/java/format.ja
 unformatted=$(git ls-files -z '*.java' | xargs -0 $format --dry-run)
 [ -z "$unformatted" ] || { printf 'run java -jar .build/java/format.jar --replace on:\n%s\n' "$unformatted" && exit 1; }
 
+echo actionlint
+.build/actionlint/bin/actionlint
+
 echo tsc
 for config in tsconfig.json tsconfig.shared.json; do
 	"$node_bin/tsc" --project "tests/tools/$config"

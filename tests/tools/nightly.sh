@@ -2,7 +2,7 @@
 # Runs parts of the nightly tier, or all of them in turn. The parts share no ports or directories, so they can also run
 # side by side. A part that fails does not stop the next.
 #
-# usage: nightly.sh [PART...], as make nightly does, which sets TEST, MAKE and CRASH_MATRICES
+# usage: nightly.sh [PART...], as make nightly does, which sets TEST and MAKE
 set -eu
 cd "$(dirname "$0")/../.."
 
@@ -42,7 +42,7 @@ memory_tests() {
 }
 
 go_test() {
-	eval "$TEST" '-tags integration,nightly -vet=off -count=1 -timeout 1h "$@"'
+	eval "$TEST" '-tags integration,nightly -count=1 -timeout 1h "$@"'
 }
 
 # shellcheck disable=SC2046 # lists of packages
@@ -61,7 +61,7 @@ run() {
 		(export RAFTKV_TEST_LOG_STORE=bolt && go_test -tags integration ./cluster ./tests/cluster) &&
 			(export RAFTKV_TEST_IO_URING=no && go_test ./tests/disk)
 		;;
-	race) "$MAKE" --no-print-directory race RACE_SKIP="$CRASH_MATRICES" && sh tests/tools/fuzz.sh "${FUZZTIME:-5s}" ;;
+	race) "$MAKE" --no-print-directory slow-race && sh tests/tools/fuzz.sh "${FUZZTIME:-5s}" ;;
 	*) go_test $(packages "$1") ;;
 	esac
 }
