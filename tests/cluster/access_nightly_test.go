@@ -5,13 +5,13 @@ package cluster
 import (
 	"fmt"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // Every node reports a key as used, whichever node served the access.
-func TestAccessStatisticsAreClusterWide(t *testing.T) {
-	t.Parallel()
+func testAccessStatisticsAreClusterWide(t *testing.T, c *proc.Cluster) {
 	const dumpOfTen = "\x00\xc0\n\n\x00n\x9fWE\x0e\xaec\xbb"
-	c := forwarding(t)
 	leader, follower := c.Leader(), c.Follower()
 	uses := map[string][]any{
 		"got":      {"GET", "got"},

@@ -21,7 +21,7 @@ func startDroppingCluster(t *testing.T, flags ...string) (c *proc.Cluster, bad *
 	t.Helper()
 	var nodes []*proc.Node
 	for i := range 3 {
-		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1), append(flags, stable)...)
+		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1), flags...)
 		n.Binary = proc.BuildFaults(t)
 		nodes = append(nodes, n)
 	}

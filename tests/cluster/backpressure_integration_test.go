@@ -10,7 +10,6 @@ import (
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/respclient"
-	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // A burst is the load of clients that each send all their commands before they read a reply.
@@ -58,23 +57,8 @@ func (b burst) send(c *respclient.Conn, pair string) error {
 	return nil
 }
 
-// Each burst exceeds what a follower has in flight.
-func TestFollowerMakesBurstsWait(t *testing.T) {
-	follower := forwarding(t).Follower()
-	follower.MustDo("SET", "value", "")
-	commands, size := tier.Size(2, 400), tier.Size(600_000, 10_000)
-	for name, b := range map[string]burst{
-		"large values": {clients: tier.Size(64, 150), commands: tier.Size(1, 3), size: 1_000_000},
-		"pipelines":    {clients: 100, commands: commands, size: size},
-		"no replies":   {clients: 100, commands: commands, size: size, silent: true},
-	} {
-		t.Run(name, func(t *testing.T) { b.run(t, follower) })
-	}
-}
-
 // A blocking command above 1 MiB does not fit into one log entry.
-func TestLargeBlockingCommands(t *testing.T) {
-	c := forwarding(t)
+func testLargeBlockingCommands(t *testing.T, c *proc.Cluster) {
 	key := "{q}" + strings.Repeat("k", 2<<20)
 	for _, n := range []*proc.Node{c.Leader(), c.Follower()} {
 		client := respclient.Open(t, n.RESP, proc.Timeout)
@@ -94,5 +78,16 @@ func TestLargeBlockingCommands(t *testing.T) {
 		if got := n.MustDo("LPOP", key); got != "c" {
 			t.Errorf("got %v, want the element that was pushed after the client had left", got)
 		}
+	}
+}
+
+// Each burst exceeds the 32 MiB that a follower has in flight.
+func testFollowerMakesBurstsWait(t *testing.T, c *proc.Cluster) {
+	for name, b := range map[string]burst{
+		"large values": {clients: 48, commands: 1, size: 1_000_000},
+		"pipelines":    {clients: 40, commands: 2, size: 600_000},
+		"no replies":   {clients: 40, commands: 2, size: 600_000, silent: true},
+	} {
+		t.Run(name, func(t *testing.T) { b.run(t, c.Follower()) })
 	}
 }

@@ -2,15 +2,26 @@
 
 package cluster
 
-import "testing"
+import (
+	"testing"
 
-func TestLeaderMakesBurstsWait(t *testing.T) {
-	burst{clients: 600, commands: 1, size: 1_000_000}.run(t, forwarding(t).Leader())
-}
+	"github.com/raftkv/raftkv/tests/internal/proc"
+)
 
-func TestVeryLargeCommandsWait(t *testing.T) {
-	c := forwarding(t)
-	b := burst{clients: 40, commands: 1, size: 50_000_000}
-	t.Run("leader", func(t *testing.T) { b.run(t, c.Leader()) })
-	t.Run("follower", func(t *testing.T) { b.run(t, c.Follower()) })
+// These bursts exceed a node's queues too: a follower forwards 128 MiB of chunked commands, and a leader starts 256 MiB.
+func TestLargeBurstsWait(t *testing.T) {
+	c := startOnDisk(t, "--follower-mode", "forward", "--leader-wait", "30s")
+	for _, tt := range []struct {
+		name string
+		at   func() *proc.Node
+		burst
+	}{
+		{"many clients", c.Leader, burst{clients: 600, commands: 1, size: 1_000_000}},
+		{"very large commands", c.Leader, burst{clients: 12, commands: 1, size: 50_000_000}},
+		{"forwarded very large commands", c.Follower, burst{clients: 12, commands: 1, size: 50_000_000}},
+		{"forwarded long pipelines", c.Follower, burst{clients: 100, commands: 200, size: 10_000}},
+		{"forwarded without replies", c.Follower, burst{clients: 100, commands: 200, size: 10_000, silent: true}},
+	} {
+		t.Run(tt.name, func(t *testing.T) { tt.run(t, tt.at()) })
+	}
 }

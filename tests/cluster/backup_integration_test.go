@@ -32,7 +32,7 @@ func TestRestoreOfRedisFiles(t *testing.T) {
 		_, err := real.Do(bytes.Fields([]byte(line)))
 		proc.Must(t, err)
 	}
-	n := proc.NewNode(t, "n1", longLeaderWait)
+	n := proc.NewNode(t, "n1")
 	into := []string{"--node-id", n.ID, "--data-dir", n.Dir}
 	cut := filepath.Join(dir, "cut.rdb")
 	whole := readFile(t, file)
@@ -91,7 +91,7 @@ func stallingProxy(t *testing.T, n *proc.Node) (addr string, stalled <-chan stru
 
 func TestBrokenBackupLeavesTheOldFile(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "n1", longLeaderWait).Start().WaitReady(proc.Timeout)
+	n := proc.NewNode(t, "n1").Start().WaitReady(proc.Timeout)
 	small := proc.NewNode(t, "disk")
 	proc.SmallDisk(t, small, "size=8000000")
 	file := filepath.Join(small.Dir, "b.rdb")
@@ -152,16 +152,14 @@ func TestBrokenBackupLeavesTheOldFile(t *testing.T) {
 
 func TestBackupOfAnOlderNode(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "n1", longLeaderWait)
+	n := proc.NewNode(t, "n1")
 	n.Binary = proc.BuildReleased(t)
 	n.Start().WaitReady(proc.Timeout)
 	wantOutput(t, 1, "an older RaftKV", "backup", filepath.Join(t.TempDir(), "b.rdb"), "--node", n.RESP)
 }
 
 // Real servers load backups, which are consistent even if they are taken during writes.
-func TestBackupLoadsInRedis(t *testing.T) {
-	t.Parallel()
-	c, _ := startBackupSource(t)
+func testBackupLoadsInRedis(t *testing.T, c *proc.Cluster) {
 	file := filepath.Join(t.TempDir(), "b.rdb")
 	acknowledged, stop := keepCounting(t, c.Client())
 	for _, ref := range []*realredis.Reference{realredis.Former, realredis.Followed} {
@@ -180,13 +178,5 @@ func TestBackupLoadsInRedis(t *testing.T) {
 	downloadBackup(t, c.Follower(), file)
 	if got := startFrom(t, realredis.Followed, file).Do(ctx, "DEBUG", "DIGEST").Val(); got != digest {
 		t.Errorf("over HTTP: the digest is %v, want %v", got, digest)
-	}
-}
-
-// A server without field expiry loads a backup from which the expiry was dropped.
-func TestBackupWithoutFieldExpiryLoadsInRedis(t *testing.T) {
-	t.Parallel()
-	if got := startFrom(t, realredis.Followed, testBackupWithTLSAndUsers(t)).HGet(ctx, "timed", "f").Val(); got != "v" {
-		t.Errorf("the field is %q, want v", got)
 	}
 }

@@ -17,10 +17,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 func subcommand(t *testing.T, args ...string) *exec.Cmd {
@@ -66,17 +68,21 @@ func getBackup(t *testing.T, n *proc.Node, query string, login ...string) *http.
 	return res
 }
 
-// startBackupSource starts a cluster with every kind of state that a backup holds. It also returns
-// the SHA of a loaded script.
-func startBackupSource(t *testing.T) (c *proc.Cluster, script any) {
-	c = startStable(t, 3, "--enable-debug-command", "yes")
+// backedUpScript is loaded into the cluster of TestBackups.
+const backedUpScript = "return 7"
+
+// TestBackups starts a cluster with every kind of state that a backup holds.
+func TestBackups(t *testing.T) {
+	t.Parallel()
+	c := proc.StartCluster(t, 3, "--enable-debug-command", "yes")
 	proc.Fill(t, c.Client(), "key", 3000)
 	for _, line := range []string{"RPUSH l a b", "HSET h f v", "SADD s 1 x", "ZADD z 1.5 m", "XADD x * f v", "XGROUP CREATE x g 0", "SET t v EX 100000",
 		"SET moved v", "MOVE moved 3", "CONFIG SET hash-max-listpack-entries 0", "ACL SETUSER app on >pw ~app:* +@read", "RAFT.TOKEN CREATE"} {
-		c.Leader().MustDo(argsOfRDB(line)...)
+		c.Leader().MustDo(words(line)...)
 	}
 	c.Leader().MustDo("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('answer', function() return 42 end)")
-	return c, c.Leader().MustDo("SCRIPT", "LOAD", "return 7")
+	c.Leader().MustDo("SCRIPT", "LOAD", backedUpScript)
+	proc.RunScenarios(t, c, nil, testBackupLoadsInRedis, testRDBFile, testBackupAndRestore)
 }
 
 // downloadBackup saves a node's /backup to a file.
@@ -88,9 +94,8 @@ func downloadBackup(t *testing.T, n *proc.Node, file string) *http.Response {
 	return res
 }
 
-func TestBackupAndRestore(t *testing.T) {
-	t.Parallel()
-	c, script := startBackupSource(t)
+func testBackupAndRestore(t *testing.T, c *proc.Cluster) {
+	script := redis.NewScript(backedUpScript).Hash()
 	file := filepath.Join(t.TempDir(), "b.rdb")
 	_, stop := keepCounting(t, c.Client())
 	wantOutput(t, 0, "keys in", "backup", file, "--node", c.Follower().RESP)
@@ -103,7 +108,7 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 
 	// Restore into a new cluster through a pipe.
-	first := proc.NewNode(t, "new1", stable, "--enable-debug-command", "yes")
+	first := proc.NewNode(t, "new1", "--enable-debug-command", "yes")
 	piped, err := subcommand(t, "backup", "-", "--node", c.Leader().RESP).Output()
 	proc.Must(t, err)
 	later := c.Leader().MustDo("RAFT.FENCE", "SET", "late", "v").([]any)[1].(int64)
@@ -120,13 +125,13 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Errorf("joining needs no token any more: %s", tokens)
 	}
 	first.MustDo("RAFT.TOKEN", "OFF")
-	second := proc.NewNode(t, "new2", stable, "--enable-debug-command", "yes", "--join", first.Raft).Start()
+	second := proc.NewNode(t, "new2", "--enable-debug-command", "yes", "--join", first.Raft).Start()
 	restored := proc.ClusterOf(t, first, second)
 	restored.WaitVoters(2)
 	first.MustDo("RAFT.TRANSFER", second.ID)
 	for _, line := range []string{"ACL LIST", "CONFIG GET hash-max-listpack-entries", "FCALL answer 0", fmt.Sprint("EVALSHA ", script, " 0")} {
-		want := c.Leader().MustDo(argsOfRDB(line)...)
-		if got := restored.Leader().MustDo(argsOfRDB(line)...); fmt.Sprint(got) != fmt.Sprint(want) {
+		want := c.Leader().MustDo(words(line)...)
+		if got := restored.Leader().MustDo(words(line)...); fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("%s: %v, want %v", line, got, want)
 		}
 	}
@@ -158,20 +163,15 @@ func TestBackupAndRestore(t *testing.T) {
 
 func TestBackupWithTLSAndUsers(t *testing.T) {
 	t.Parallel()
-	testBackupWithTLSAndUsers(t)
-}
-
-// testBackupWithTLSAndUsers returns the path of a backup that was taken with --drop-field-expiry.
-func testBackupWithTLSAndUsers(t *testing.T) string {
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
 	wantOutput(t, 0, "", "certs", "--dir", dir, "--node-id", "n1")
-	n := proc.NewNode(t, "n1", longLeaderWait, "--tls-auth-clients", "no", "--tls-ca-cert-file", in("ca.crt"), "--tls-cert-file", in("n1.crt"), "--tls-key-file", in("n1.key"))
+	n := proc.NewNode(t, "n1", "--tls-auth-clients", "no", "--tls-ca-cert-file", in("ca.crt"), "--tls-cert-file", in("n1.crt"), "--tls-key-file", in("n1.key"))
 	n.TLS = &tls.Config{InsecureSkipVerify: true}
 	n.Start().WaitReady(proc.Timeout)
 	for _, line := range []string{"HSET timed f v", "HEXPIRE timed 100000 FIELDS 1 f", "ACL SETUSER all on >pw +raft.backup +sync +acl|list",
 		"ACL SETUSER data on >pw +raft.backup +sync", "ACL SETUSER none on >pw +@all -sync"} {
-		n.MustDo(argsOfRDB(line)...)
+		n.MustDo(words(line)...)
 	}
 	as := func(user string, more ...string) []string {
 		return append([]string{"backup", in("b.rdb"), "--node", "rediss://" + user + ":pw@" + n.RESP, "--cacert", in("ca.crt")}, more...)
@@ -202,7 +202,10 @@ func testBackupWithTLSAndUsers(t *testing.T) string {
 			t.Errorf("%+v: %s, %v, %.200q", tt, res.Status, err, body)
 		}
 	}
-	return in("b.rdb")
+	// A server without field expiry loads the backup from which the expiry was dropped.
+	if got := startFrom(t, realredis.Followed, in("b.rdb")).HGet(ctx, "timed", "f").Val(); got != "v" {
+		t.Errorf("the field is %q, want v", got)
+	}
 }
 
 // keepCounting sets two keys to the same increasing number until stop is called. It returns after
@@ -223,6 +226,7 @@ func keepCounting(t *testing.T, client *redis.ClusterClient) (acknowledged *atom
 	writer.Go(func() {
 		for !over.Load() {
 			_ = count() // retried on the next iteration
+			time.Sleep(time.Millisecond)
 		}
 	})
 	stop = func() {

@@ -14,9 +14,7 @@ import (
 )
 
 // Pipelines with PUBLISH and blocking commands take few commits, and behave as if their commands were sent one by one.
-func TestPipelinesShareCommits(t *testing.T) {
-	t.Parallel()
-	c := forwarding(t)
+func testPipelinesShareCommits(t *testing.T, c *proc.Cluster) {
 	for role, n := range map[string]*proc.Node{"leader": c.Leader(), "follower": c.Follower()} {
 		t.Run(role+"/commits", func(t *testing.T) { testFewCommits(t, n) })
 		t.Run(role+"/an empty key", func(t *testing.T) { testWaitCostsNoCommit(t, n) })

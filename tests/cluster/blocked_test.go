@@ -39,9 +39,7 @@ func receive(t *testing.T, from <-chan string) string {
 
 // A worker blocks at the leader across a kill and a leadership transfer. It retries failed calls,
 // as applications do, and receives each element once.
-func TestBlockedWorkerAndNewLeader(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3)
+func testBlockedWorkerAndNewLeader(t *testing.T, c *proc.Cluster) {
 	worker, pusher := fastReloadClient(t, c), fastReloadClient(t, c)
 	var got []string
 	for round, change := range []func(leader *proc.Node){
@@ -86,13 +84,7 @@ func TestBlockedWorkerAndNewLeader(t *testing.T) {
 }
 
 // A blocking stream read at a follower is served by that follower.
-func TestBlockedReaderAtFollower(t *testing.T) {
-	t.Parallel()
-	testBlockedReaderAtFollower(t, relaxed)
-}
-
-func testBlockedReaderAtFollower(t *testing.T, lim limits) {
-	c := proc.StartCluster(t, 3, lim.network())
+func (lim limits) testBlockedReaderAtFollower(t *testing.T, c *proc.Cluster) {
 	follower, leader := c.Follower(), c.Leader()
 	reader := follower.ReadOnly()
 	entries := make(chan string)

@@ -7,9 +7,7 @@ import (
 )
 
 // After CLIENT CAPA redirect, a blocked client is sent to the next leader and stays connected.
-func TestBlockedClientIsRedirected(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3)
+func testBlockedClientIsRedirected(t *testing.T, c *proc.Cluster) {
 	leader, next := c.Leader(), c.Follower()
 	conn := plainAt(t, leader.RESP).Conn()
 	defer conn.Close()

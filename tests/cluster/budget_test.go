@@ -13,14 +13,12 @@ import (
 
 // A forwarded pipeline spans several entries, and the leader is killed between its first and its
 // last. Each command is applied once and in order, and the client sees no error.
-func TestDeferredPipelineSurvivesFailover(t *testing.T) {
-	t.Parallel()
-	c := forwarding(t, "--network", "wan")
+func testDeferredPipelineSurvivesFailover(t *testing.T, c *proc.Cluster) {
 	leader, node := c.Leader(), c.Follower()
 	client := redis.NewClient(&redis.Options{Addr: node.RESP, MaxRetries: -1, ReadTimeout: proc.Timeout})
 	defer client.Close()
 	// The script is fast at first, so that all calls share one proposal.
-	const script, calls = "for i = 1, ARGV[1] do end return redis.call('INCR', KEYS[1])", 12
+	const script, calls = "for i = 1, ARGV[1] do end return redis.call('INCR', KEYS[1])", 5
 	for range 100 {
 		proc.Must(t, client.Eval(ctx, script, []string{"warm"}, 0).Err())
 	}

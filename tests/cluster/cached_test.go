@@ -49,13 +49,7 @@ func (a *acked) age(value int, read time.Time) time.Duration {
 
 // rueidis caches reads at the leader and at followers while leaders are killed. Every write
 // invalidates the cached value. The timing tier checks the staleness bound given in the manual.
-func TestCachedValuesAreFresh(t *testing.T) {
-	t.Parallel()
-	testCachedValuesAreFresh(t, relaxed)
-}
-
-func testCachedValuesAreFresh(t *testing.T, lim limits) {
-	c := proc.StartCluster(t, 3, lim.network())
+func (lim limits) testCachedValuesAreFresh(t *testing.T, c *proc.Cluster) {
 	writer := fastReloadClient(t, c)
 	proc.Must(t, writer.Set(ctx, "counter", 0, 0).Err())
 	a := &acked{}
@@ -114,7 +108,7 @@ func testCachedValuesAreFresh(t *testing.T, lim limits) {
 				if oldest.Store(max(oldest.Load(), int64(age))); lim == strict && age > maxStaleness {
 					t.Errorf("%s: a value was %v old", name, age)
 				}
-				time.Sleep(200 * time.Microsecond)
+				time.Sleep(time.Millisecond)
 			}
 		})
 	}
@@ -127,7 +121,7 @@ func testCachedValuesAreFresh(t *testing.T, lim limits) {
 			return nil
 		})
 	}
-	for range 2 {
+	for range lim.size(1, 2) {
 		progress()
 		victim := c.Leader()
 		victim.Kill()

@@ -16,9 +16,7 @@ import (
 )
 
 // Chains that span several entries run each command once and in order, although the leader changes.
-func TestChainsSurviveTransfers(t *testing.T) {
-	t.Parallel()
-	c := forwarding(t)
+func testChainsSurviveTransfers(t *testing.T, c *proc.Cluster) {
 	var clients sync.WaitGroup
 	var pipelines atomic.Int64
 	var stop atomic.Bool

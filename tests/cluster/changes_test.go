@@ -16,6 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // feedReader records the elements pushed to a list, and its feed cursor.
@@ -69,14 +70,15 @@ func (f *feedReader) readUpTo(n *proc.Node, count int) {
 // and in order.
 func TestFeedAcrossNodes(t *testing.T) {
 	t.Parallel()
-	c := startStable(t, 3, "--leader-wait", "1s")
-	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ClusterStateReloadInterval: 250 * time.Millisecond, DialerRetries: 1})
+	c := proc.StartCluster(t, 3, "--leader-wait", "1s")
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ClusterStateReloadInterval: 250 * time.Millisecond, DialerRetries: 1, ReadTimeout: proc.Timeout})
 	defer client.Close()
 	var over atomic.Bool
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		for i := 0; !over.Load() && t.Context().Err() == nil; i += 3 {
+			time.Sleep(2 * time.Millisecond)
 			_, _ = client.Pipelined(ctx, func(p redis.Pipeliner) error { // the list shows which writes were applied
 				for j := range 3 {
 					p.RPush(ctx, "list", strconv.Itoa(i+j))
@@ -87,7 +89,7 @@ func TestFeedAcrossNodes(t *testing.T) {
 		}
 	}()
 	f := &feedReader{t: t, cursor: "0"}
-	for range 2 {
+	for range tier.Size(1, 2) {
 		for _, n := range c.Nodes {
 			f.readUpTo(n, len(f.seen)+50)
 		}

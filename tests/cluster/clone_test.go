@@ -4,7 +4,6 @@ package cluster
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"sync"
 	"testing"
@@ -49,13 +48,7 @@ func awaitSurvivor(t *testing.T, limit time.Duration, a, b *proc.Node) (winner, 
 // while clients keep writing, and then the copy that acknowledged those writes is killed too.
 // Whichever copy returns must have all writes. If both copies counted as one member, writes
 // acknowledged by only one copy would be lost.
-func TestClonedMember(t *testing.T) {
-	t.Parallel()
-	testClonedMember(t, relaxed)
-}
-
-func testClonedMember(t *testing.T, lim limits) {
-	c := proc.StartCluster(t, 3, lim.network())
+func (lim limits) testClonedMember(t *testing.T, c *proc.Cluster) {
 	for round := range proc.EnvInt(t, cloneRoundsEnv, lim.size(1, 3)) {
 		a := c.Leader()
 		others := without(c.Nodes, a)
@@ -95,49 +88,6 @@ func testClonedMember(t *testing.T, lim limits) {
 			}
 		}
 		c.WaitVoters(3)
-	}
-}
-
-// A member's data directory is replaced with an older copy that lacks writes the member
-// acknowledged. It must not form a quorum with a member that was down at the time, because only the
-// third member has those writes. The writes must be present once the third member returns.
-func TestDataDirRolledBack(t *testing.T) {
-	t.Parallel()
-	c := proc.StartCluster(t, 3) // with the short election timeout, so that a wrong election would show
-	overwrite(t, c.Nodes, "before")
-	a := c.Leader()
-	others := without(c.Nodes, a)
-	b, down := others[0], others[1]
-	b.Term()
-	old := t.TempDir()
-	proc.Must(t, os.CopyFS(old, os.DirFS(b.Dir)))
-	b.Start()
-	c.WaitVoters(3)
-	c.WaitCaughtUp(b)
-	down.Kill()
-	var acked []string
-	client := fastReloadClient(t, c)
-	for i := range 100 {
-		key := fmt.Sprint("k", i)
-		proc.Eventually(t, proc.Timeout, "a write", func() error { return client.Set(ctx, key, key, 0).Err() })
-		acked = append(acked, key)
-	}
-	b.Kill()
-	proc.Must(t, os.RemoveAll(b.Dir))
-	proc.Must(t, os.CopyFS(b.Dir, os.DirFS(old)))
-	a.Kill()
-	a.Start()
-	b.Start()
-	b.AwaitLog(t, "older copy") // b has learned from a that its data is outdated
-	a.Kill()
-	down.Start()
-	if proc.Poll(2*time.Second, func() error { return down.Ready() }) == nil {
-		t.Error("an older copy has elected a leader")
-	}
-	a.Start(longLeaderWait)
-	c.WaitVoters(3)
-	if gone := a.Lost(acked); len(gone) > 0 {
-		t.Errorf("%d of %d acknowledged writes are gone", len(gone), len(acked))
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 func TestSnapshotsLeaveColdValuesInTheirFiles(t *testing.T) {
 	t.Parallel()
 	const keys = coldKeys(4000)
-	n := proc.NewNode(t, "node1", stable).Start(everythingCold...).WaitReady(proc.Timeout)
+	n := proc.NewNode(t, "node1").Start(everythingCold...).WaitReady(proc.Timeout)
 	keys.write(t, n)
 	keys.snapshot(t, n)
 	proc.Eventually(t, proc.Timeout, "one copy of the data", func() error {
@@ -38,7 +38,7 @@ func TestSnapshotsLeaveColdValuesInTheirFiles(t *testing.T) {
 	n.Start(everythingCold...).WaitReady(proc.Timeout)
 	keys.snapshot(t, n)
 
-	plain := proc.NewNode(t, "node2", stable).Start().WaitReady(proc.Timeout)
+	plain := proc.NewNode(t, "node2").Start().WaitReady(proc.Timeout)
 	n.MustDo("RAFT.JOIN", plain.ID, plain.Raft)
 	proc.ClusterOf(t, n, plain).WaitVoters(2)
 	keys.check(t, plain)

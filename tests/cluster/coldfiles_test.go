@@ -110,7 +110,7 @@ func checkDir(t *testing.T, n *proc.Node) (output string, err error) {
 func TestNodeWithDamagedColdFileIsRebuilt(t *testing.T) {
 	t.Parallel()
 	const keys = coldKeys(200)
-	c := proc.StartCluster(t, 3, append([]string{stable}, everythingCold...)...)
+	c := proc.StartCluster(t, 3, everythingCold...)
 	keys.write(t, c.Leader())
 
 	// A read finds the damage.

@@ -16,7 +16,7 @@ import (
 func TestNodeWithoutItsKeysKeepsItsDump(t *testing.T) {
 	t.Parallel()
 	const keys = coldKeys(20)
-	c := proc.StartCluster(t, 2, append([]string{stable, "--leader-wait=1s"}, everythingCold...)...)
+	c := proc.StartCluster(t, 2, append([]string{"--leader-wait=1s"}, everythingCold...)...)
 	n := c.Leader()
 	keys.write(t, n)
 	n.MustDo("SAVE")

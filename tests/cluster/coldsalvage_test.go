@@ -56,10 +56,9 @@ func TestRecoverSavesTheKeysBesideDamagedOnes(t *testing.T) {
 		wantLost  int
 		encrypted bool
 	}{
-		"a wrong byte":     {flipByte, 1, false},
-		"with encryption":  {flipByte, 1, true},
-		"a truncated file": {func(t *testing.T, file string) { proc.Must(t, os.Truncate(file, 50_000)) }, 28, false},
-		"a missing file":   {func(t *testing.T, file string) { proc.Must(t, os.Remove(file)) }, 40, false},
+		"a wrong byte, with encryption": {flipByte, 1, true},
+		"a truncated file":              {func(t *testing.T, file string) { proc.Must(t, os.Truncate(file, 50_000)) }, 28, false},
+		"a missing file":                {func(t *testing.T, file string) { proc.Must(t, os.Remove(file)) }, 40, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

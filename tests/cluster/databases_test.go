@@ -24,7 +24,7 @@ func TestManyDatabases(t *testing.T) {
 	}
 	c := proc.StartClusterOf(t, nodes...)
 	connect := func(n *proc.Node) *redis.Client {
-		client := redis.NewClient(&redis.Options{Addr: n.RESP, DB: db})
+		client := redis.NewClient(&redis.Options{Addr: n.RESP, DB: db, ReadTimeout: proc.Timeout})
 		t.Cleanup(func() { client.Close() })
 		return client
 	}

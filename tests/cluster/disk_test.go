@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -137,7 +136,7 @@ func testFullDisk(t *testing.T, lim limits) {
 	observe := time.Duration(lim.size(1, 5)) * time.Second
 	var nodes []*proc.Node
 	for i := range 3 {
-		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1), lim.network(), "--disk-reserve", "8mb")
+		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1), lim.flags("--disk-reserve", "8mb")...)
 		proc.SmallDisk(t, n, fmt.Sprint("size=", 64<<20))
 		nodes = append(nodes, n)
 	}
@@ -212,7 +211,7 @@ func TestHungDisk(t *testing.T) {
 }
 
 func testHungDisk(t *testing.T, lim limits) {
-	nodes := hangingNodes(t, lim.network())
+	nodes := hangingNodes(t, lim.flags()...)
 	c := proc.StartClusterOf(t, nodes...)
 	w := startWriters(t, c, 4)
 	w.awaitWrite(t, proc.Timeout, "at first")
@@ -238,39 +237,25 @@ func testHungDisk(t *testing.T, lim limits) {
 
 	// A follower with a hung disk does not affect the cluster. Its clients are redirected to the
 	// leader.
-	follower := c.Follower()
+	leader, follower := c.Leader(), without(without(nodes, old), c.Leader())[0]
 	hangDisk(t, follower)
 	w.awaitWrite(t, lim.within(5*time.Second), "with a follower's disk hanging")
-	time.Sleep(3 * time.Second) // past the watchdog's limit
+	follower.AwaitLog(t, "disk is not responding")
 	if err := follower.Client().Set(ctx, "k", "v", 0).Err(); err == nil || !strings.HasPrefix(err.Error(), "MOVED") {
 		t.Errorf("SET at a follower whose disk hangs: %v, want MOVED", err)
 	}
-	freeDisk(t, follower)
-	w.end()
-	c.WaitVoters(3)
-	proc.WantKeys(t, nodes, w.acked)
-}
 
-// A follower with a hung disk cannot persist a new term, but must still redirect clients to the
-// next leader.
-func TestHungFollowerLearnsOfTheNextLeader(t *testing.T) {
-	t.Parallel()
-	testHungFollowerLearnsOfTheNextLeader(t, relaxed)
-}
-
-func testHungFollowerLearnsOfTheNextLeader(t *testing.T, lim limits) {
-	c := proc.StartClusterOf(t, hangingNodes(t, lim.network())...)
-	old, hung := c.Leader(), c.Follower()
-	next := c.Nodes[slices.IndexFunc(c.Nodes, func(n *proc.Node) bool { return n != old && n != hung })]
-	hangDisk(t, hung)
-	defer freeDisk(t, hung)
-	old.MustDo("SET", "k", "v")
-	hung.AwaitLog(t, "disk is not responding")
-	old.MustDo("RAFT.TRANSFER", next.ID)
+	// The follower cannot persist a new term, but must still redirect to the next leader.
+	c.WaitCaughtUp(old)
+	retry(t, leader, "RAFT.TRANSFER", old.ID)
 	proc.Eventually(t, lim.within(10*time.Second), "MOVED to the next leader", func() error {
-		if _, err := hung.Do("SET", "k", "w"); err == nil || !strings.HasPrefix(err.Error(), "MOVED") || !strings.HasSuffix(err.Error(), next.RESP) {
+		if _, err := follower.Do("SET", "k", "w"); err == nil || !strings.HasPrefix(err.Error(), "MOVED") || !strings.HasSuffix(err.Error(), old.RESP) {
 			return fmt.Errorf("SET there: %v", err)
 		}
 		return nil
 	})
+	freeDisk(t, follower)
+	w.end()
+	c.WaitVoters(3)
+	proc.WantKeys(t, nodes, w.acked)
 }

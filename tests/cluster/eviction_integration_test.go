@@ -4,8 +4,6 @@ package cluster
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -13,11 +11,7 @@ import (
 )
 
 // A new leader evicts the keys that were modified longest ago under its predecessor, whoever reads them.
-func TestLeastRecentlyModifiedAfterFailover(t *testing.T) {
-	t.Parallel()
-	conf := filepath.Join(t.TempDir(), "redis.conf")
-	proc.Must(t, os.WriteFile(conf, []byte("maxmemory-policy allkeys-lrm\nmaxmemory-samples 64\nmaxmemory-clients 50%\n"), 0o600))
-	c := forwarding(t, "--config", conf)
+func testLeastRecentlyModifiedAfterFailover(t *testing.T, c *proc.Cluster) {
 	node := c.Follower()
 	client, value := plain(t, node), strings.Repeat("x", 2000)
 	var read, modified []string
@@ -51,11 +45,10 @@ func TestLeastRecentlyModifiedAfterFailover(t *testing.T) {
 }
 
 // HOTKEYS counts each command once, whether it is forwarded, read on a follower or sent to the leader.
-func TestHotkeysCountsForwardedCommands(t *testing.T) {
-	t.Parallel()
-	c := forwarding(t)
+func testHotkeysCountsForwardedCommands(t *testing.T, c *proc.Cluster) {
 	follower, leader := plain(t, c.Follower()), plain(t, c.Leader())
 	proc.Must(t, follower.Do(ctx, "HOTKEYS", "START", "METRICS", 1, "NET").Err())
+	defer follower.Do(ctx, "HOTKEYS", "STOP")
 	proc.Must(t, follower.Set(ctx, "k", "v", 0).Err()) // 27 and 5 bytes
 	proc.Must(t, follower.Get(ctx, "k").Err())         // 20 and 7 bytes
 	proc.Must(t, leader.Get(ctx, "k").Err())

@@ -52,7 +52,7 @@ func writeDeletedEntries(n *proc.Node) (keys []string) {
 
 func wantSameStreams(t *testing.T, n *proc.Node, server *redis.Client, keys []string) {
 	t.Helper()
-	ours := redis.NewClient(&redis.Options{Addr: n.RESP})
+	ours := redis.NewClient(&redis.Options{Addr: n.RESP, ReadTimeout: proc.Timeout})
 	defer ours.Close()
 	describe := func(c *redis.Client, key string) string {
 		head, err := c.Do(ctx, "XINFO", "STREAM", key).Result()

@@ -19,7 +19,7 @@ func TestReplicaWithoutModuleForItsFileIsReported(t *testing.T) {
 		t.Run(reason, func(t *testing.T) {
 			t.Parallel()
 			n := proc.NewNode(t, "n1", append([]string{"--export-target", "redis-8"}, exporting...)...).Start().WaitReady(proc.Timeout)
-			n.MustDo(argsOfRDB(write)...)
+			n.MustDo(words(write)...)
 			follow(t, realredis.Redis8, n)
 			awaitStall(t, n, reason)
 		})

@@ -16,7 +16,7 @@ import (
 
 func TestExportFlagsAndMetrics(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "node1", longLeaderWait, "--export-target", "Redis-7.2", "--export-drop-field-expiry", "yes", "--repl-backlog-size", "64kb")
+	n := proc.NewNode(t, "node1", "--export-target", "Redis-7.2", "--export-drop-field-expiry", "yes", "--repl-backlog-size", "64kb")
 	n.Start().WaitReady(proc.Timeout)
 	n.MustDo("HSETEX", "visits", "EX", 10000, "FIELDS", 1, "a", 1)
 	r := follow(t, realredis.Redis72, n)

@@ -62,7 +62,7 @@ func TestReplicaWithFewerDatabases(t *testing.T) {
 			replica := follow(t, tt.server, n, "--databases", fmt.Sprint(tt.has))
 			n.MustDo("SET", "kept", "v")
 			awaitExports(t, n, 1)
-			proc.Must(t, connectToDB(t, n, tt.db).Do(ctx, argsOfRDB(tt.write)...).Err())
+			proc.Must(t, connectToDB(t, n, tt.db).Do(ctx, words(tt.write)...).Err())
 			awaitStall(t, n, fmt.Sprintf("it has %d databases", tt.has))
 			awaitLogged(t, n, `export rejected.*databases`) // the full sync, which would make Redis exit
 			if got, err := replica.Keys(ctx, "*").Result(); fmt.Sprint(got) != "[kept]" {
@@ -117,7 +117,7 @@ func TestReplicaWithoutModulesIsReported(t *testing.T) {
 			n := proc.NewNode(t, "n1", append([]string{"--export-target", tt.target}, exporting...)...).Start().WaitReady(proc.Timeout)
 			replica := follow(t, realredis.Redis8, n)
 			awaitExports(t, n, 1)
-			n.MustDo(argsOfRDB(tt.write)...)
+			n.MustDo(words(tt.write)...)
 			awaitStall(t, n, tt.reason)
 			awaitLogged(t, n, "export rejected")
 			replica.awaitLink("down")

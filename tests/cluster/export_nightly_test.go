@@ -36,7 +36,7 @@ func TestExportOfLargeValue(t *testing.T) {
 // failure to its replica.
 func TestReplicaOutlivesItsNode(t *testing.T) {
 	t.Parallel()
-	c := startStable(t, 3, append(exporting, "--leader-wait", "1s")...)
+	c := proc.StartCluster(t, 3, append(exporting, "--leader-wait", "1s")...)
 	leader, n := c.Leader(), c.Follower()
 	more, stop := keepWriting(t, leader)
 	r := follow(t, realredis.Former, n)

@@ -34,7 +34,7 @@ func writeStreamRefs(n *proc.Node, key string) {
 // checks them.
 func wantStreamRefs(t *testing.T, n *proc.Node, server *redis.Client, holdsRefs bool, keys ...string) {
 	t.Helper()
-	ours := redis.NewClient(&redis.Options{Addr: n.RESP})
+	ours := redis.NewClient(&redis.Options{Addr: n.RESP, ReadTimeout: proc.Timeout})
 	defer ours.Close()
 	describe := func(c *redis.Client, key string) string {
 		info := c.XInfoStream(ctx, key).Val()
@@ -79,7 +79,7 @@ func TestStreamRefsReachReplicasAndBackups(t *testing.T) {
 		if out, err := exec.Command(proc.Build(t), args...).CombinedOutput(); err != nil || !strings.Contains(string(out), "3 of the backup's streams") {
 			t.Fatalf("%v: %s", err, out)
 		}
-		c := redis.NewClient(&redis.Options{Network: "unix", Addr: ref.Run(t, "--dir", dir).Socket})
+		c := redis.NewClient(&redis.Options{Network: "unix", Addr: ref.Run(t, "--dir", dir).Socket, ReadTimeout: proc.Timeout})
 		defer c.Close()
 		proc.Eventually(t, proc.Timeout, "the file is loaded", func() error { return c.DBSize(ctx).Err() })
 		wantStreamRefs(t, n, c, ref == realredis.Redis8, keys...)

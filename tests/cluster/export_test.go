@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -17,7 +18,7 @@ import (
 	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
-var exporting = []string{"--enable-debug-command", "yes", "--follower-mode", "forward", longLeaderWait}
+var exporting = []string{"--enable-debug-command", "yes", "--follower-mode", "forward", "--leader-wait", "30s"}
 
 // redisReplica is a real Redis that replicates from a node.
 type redisReplica struct {
@@ -96,7 +97,7 @@ var mixedWrites = []string{
 
 // keepWriting sends mixedWrites to n. more waits for the given number of additional writes.
 func keepWriting(t *testing.T, n *proc.Node) (more func(int64), stop func()) {
-	client := redis.NewClient(&redis.Options{Addr: n.RESP})
+	client := redis.NewClient(&redis.Options{Addr: n.RESP, ReadTimeout: proc.Timeout})
 	var done atomic.Int64
 	var over atomic.Bool
 	var writer sync.WaitGroup
@@ -108,13 +109,14 @@ func keepWriting(t *testing.T, n *proc.Node) (more func(int64), stop func()) {
 				pipe = client.TxPipeline()
 			}
 			for range 5 {
-				pipe.Do(ctx, argsOfRDB(strings.Map(func(r rune) rune {
+				pipe.Do(ctx, words(strings.Map(func(r rune) rune {
 					if r == '#' {
 						return '1' + random.Int32N(9)
 					}
 					return r
 				}, mixedWrites[random.IntN(len(mixedWrites))]))...)
 			}
+			time.Sleep(2 * time.Millisecond)
 			replies, _ := pipe.Exec(ctx)
 			for _, reply := range replies {
 				if reply.Err() == nil {
@@ -143,9 +145,7 @@ func keepWriting(t *testing.T, n *proc.Node) (more func(int64), stop func()) {
 
 // Every server version replicates under load, across broken links and leader failure, with a single
 // full sync.
-func TestEveryServerReplicates(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3, exporting...)
+func testEveryServerReplicates(t *testing.T, c *proc.Cluster) {
 	n := c.Follower()
 	more, stop := keepWriting(t, n)
 	more(500)
@@ -177,18 +177,16 @@ func TestEveryServerReplicates(t *testing.T) {
 	awaitReplication(t, n.Client(), fmt.Sprintf("export_sync_full:%d\r", count))
 }
 
-// TestMigrateBackToRedis follows the manual's procedure while clients write. Redis must end up with
+// testMigrateBackToRedis follows the manual's procedure while clients write. Redis must end up with
 // every acknowledged write.
-func TestMigrateBackToRedis(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3, exporting...)
+func testMigrateBackToRedis(t *testing.T, c *proc.Cluster) {
 	n := c.Follower()
 	n.MustDo("ACL", "SETUSER", "app", "on", ">app", "~*", "+@all")
 	n.MustDo("ACL", "SETUSER", "replica", "on", ">secret", "+psync", "+replconf", "+ping")
 	var highest atomic.Int64
 	var writers sync.WaitGroup
 	for i := range 6 {
-		client := redis.NewClient(&redis.Options{Addr: c.Nodes[i%3].RESP, Username: "app", Password: "app", MaxRetries: -1})
+		client := redis.NewClient(&redis.Options{Addr: c.Nodes[i%3].RESP, Username: "app", Password: "app", MaxRetries: -1, ReadTimeout: proc.Timeout})
 		t.Cleanup(func() { client.Close() })
 		writers.Go(func() {
 			for t.Context().Err() == nil {

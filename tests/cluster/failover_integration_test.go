@@ -13,18 +13,16 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
-// Each node in turn gets SIGTERM and is restarted. 50 go-redis clients with default options must
-// see no error.
-func TestRollingRestart(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3)
+// Each node in turn gets SIGTERM and is restarted. go-redis clients with default options must see no error.
+func testRollingRestart(t *testing.T, c *proc.Cluster) {
 	client := c.Client()
 	stop := make(chan struct{})
 	var workers sync.WaitGroup
 	var done, failed atomic.Int64
-	for w := range 50 {
+	for w := range tier.Size(10, 50) {
 		workers.Go(func() {
 			for i := 0; ; i++ {
 				select {
@@ -42,6 +40,7 @@ func TestRollingRestart(t *testing.T) {
 					t.Errorf("GET %s = %q, %v, want %q", key, got, err, value)
 				}
 				done.Add(1)
+				time.Sleep(5 * time.Millisecond)
 			}
 		})
 	}
@@ -50,7 +49,7 @@ func TestRollingRestart(t *testing.T) {
 	defer end()
 	progress := func() {
 		t.Helper()
-		want := done.Load() + 500
+		want := done.Load() + 100
 		proc.Eventually(t, proc.Timeout, "commands make progress", func() error {
 			if got := done.Load(); got < want {
 				return fmt.Errorf("%d of %d", got, want)
@@ -65,17 +64,16 @@ func TestRollingRestart(t *testing.T) {
 		n.Start()
 		c.WaitCaughtUp(n)
 	}
-	for _, n := range c.Nodes {
+	for _, n := range leaderFirst(c) {
 		restart(n)
 	}
-	restart(c.Leader()) // ensure that a leader is restarted at least once
 	progress()
 	end()
 	fmt.Printf("rolling restart: %d commands, %d errors\n", 2*done.Load(), failed.Load())
 }
 
 func testLeaderHangsWhileOthersStutter(t *testing.T, lim limits) {
-	c := proc.StartCluster(t, 3)
+	c := proc.StartCluster(t, 3, proc.ShortTimeouts...)
 	nodes := leaderFirst(c)
 	done, ended := make(chan struct{}), make(chan struct{})
 	go func() {

@@ -78,7 +78,7 @@ func TestKillUnderLoad(t *testing.T) {
 	t.Logf("%s=%d", seedEnv, seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 
-	c := proc.StartCluster(t, 3, longLeaderWait)
+	c := startOnDisk(t)
 	a := &audit{last: time.Now()}
 	stop := make(chan struct{})
 	var writers sync.WaitGroup

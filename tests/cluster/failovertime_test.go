@@ -29,7 +29,7 @@ const (
 // TestFailoverTime measures the write outage after SIGKILL and SIGTERM of the leader.
 func TestFailoverTime(t *testing.T) {
 	rounds := proc.EnvInt(t, failoversEnv, 5)
-	c := proc.StartCluster(t, 3)
+	c := proc.StartCluster(t, 3, proc.ShortTimeouts...)
 	for _, way := range []struct {
 		name string
 		sig  syscall.Signal
@@ -118,7 +118,7 @@ func signalLeader(t *testing.T, c *proc.Cluster, sig syscall.Signal) (first, gap
 // leader picks a successor.
 func TestTermWithUnresponsiveFollower(t *testing.T) {
 	const limit = 500 * time.Millisecond // a node waits one second for that voter
-	c := proc.StartCluster(t, 3)
+	c := proc.StartCluster(t, 3, proc.ShortTimeouts...)
 	leader := c.Leader()
 	var others []*proc.Node
 	for _, n := range c.Nodes {

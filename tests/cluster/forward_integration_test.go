@@ -19,9 +19,7 @@ import (
 )
 
 // Workers blocked at a follower stay blocked across failovers and receive each element once.
-func TestForwardedWaitsThroughFailovers(t *testing.T) {
-	t.Parallel()
-	c := forwarding(t)
+func testForwardedWaitsThroughFailovers(t *testing.T, c *proc.Cluster) {
 	node := c.Follower()
 	client := plain(t, node)
 	var pushed atomic.Int64
@@ -70,9 +68,7 @@ func TestForwardedWaitsThroughFailovers(t *testing.T) {
 }
 
 // A hung leader keeps its connections open. Clients of other nodes must not wait for it.
-func TestForwardingPastAHangingLeader(t *testing.T) {
-	t.Parallel()
-	c := forwarding(t, "--network=lan") // the test waits for the election timeout
+func testForwardingPastAHangingLeader(t *testing.T, c *proc.Cluster) {
 	leader, client := c.Leader(), plain(t, c.Follower())
 	var count int64
 	steps, stop := traffic(t, 2, func(w int) error {
@@ -96,9 +92,7 @@ func TestForwardingPastAHangingLeader(t *testing.T) {
 
 // Clients that ignore redirects see no errors across leader changes, and their commands are applied
 // once and in order.
-func TestForwardingThroughFailovers(t *testing.T) {
-	t.Parallel()
-	c := forwarding(t)
+func testForwardingThroughFailovers(t *testing.T, c *proc.Cluster) {
 	node := c.Follower()
 	client := plain(t, node)
 	const workers = 8

@@ -11,9 +11,7 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
-func TestForwardedLargeValues(t *testing.T) {
-	t.Parallel()
-	c := forwarding(t)
+func testForwardedLargeValues(t *testing.T, c *proc.Cluster) {
 	node := c.Follower()
 	client := plain(t, node)
 	value := bytes.Repeat([]byte("0123456789"), 500_000)
@@ -71,4 +69,10 @@ func TestEvictionCountsFollowerAccesses(t *testing.T) {
 	if left := client.Exists(ctx, hot...).Val(); left < 45 {
 		t.Errorf("%d of the 50 hot keys remain", left)
 	}
+}
+
+func TestLargeValuesAndAccessStatistics(t *testing.T) {
+	t.Parallel()
+	c := forwarding(t)
+	proc.RunScenarios(t, c, c.Reset, testForwardedLargeValues, testAccessStatisticsAreClusterWide)
 }

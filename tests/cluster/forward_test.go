@@ -14,7 +14,7 @@ import (
 )
 
 func forwarding(t *testing.T, flags ...string) *proc.Cluster {
-	return startStable(t, 3, append(flags, "--follower-mode", "forward", "--leader-wait", "30s")...)
+	return proc.StartCluster(t, 3, append(flags, "--follower-mode", "forward", "--leader-wait", "30s")...)
 }
 
 // plain returns a single-node client that neither follows redirects nor retries.
@@ -29,9 +29,7 @@ func plain(t *testing.T, n *proc.Node, change ...func(*redis.Options)) *redis.Cl
 }
 
 // A permission revoked at the leader is immediately enforced at followers.
-func TestForwardingAsTheSameUser(t *testing.T) {
-	t.Parallel()
-	c := forwarding(t)
+func testForwardingAsTheSameUser(t *testing.T, c *proc.Cluster) {
 	leader, node := c.Leader(), c.Follower()
 	leader.MustDo("ACL", "SETUSER", "ann", "on", ">secret", "+@all", "~*")
 	client := plain(t, node, func(o *redis.Options) { o.Username, o.Password = "ann", "secret" })
@@ -63,9 +61,7 @@ func TestForwardingAsTheSameUser(t *testing.T) {
 }
 
 // Follower reads use the leader's clock, even though an idle cluster logs no timestamps.
-func TestTimeAtAFollower(t *testing.T) {
-	t.Parallel()
-	c := forwarding(t)
+func testTimeAtAFollower(t *testing.T, c *proc.Cluster) {
 	client := plain(t, c.Follower())
 	proc.Must(t, client.Set(ctx, "long", "v", time.Hour).Err())
 	written := time.Now()
@@ -83,13 +79,7 @@ func TestTimeAtAFollower(t *testing.T) {
 	}
 }
 
-func TestWaitAndHTTPAtAFollower(t *testing.T) {
-	t.Parallel()
-	testWaitAndHTTPAtAFollower(t, relaxed)
-}
-
-func testWaitAndHTTPAtAFollower(t *testing.T, lim limits) {
-	c := forwarding(t, lim.network())
+func (lim limits) testWaitAndHTTPAtAFollower(t *testing.T, c *proc.Cluster) {
 	node := c.Follower()
 	conn := plain(t, node).Conn()
 	proc.Must(t, conn.Set(ctx, "k", "v", 0).Err())
@@ -122,9 +112,7 @@ func testWaitAndHTTPAtAFollower(t *testing.T, lim limits) {
 
 // A removed node closes a redirect-unaware client's connection instead of sending MOVED, so that a
 // load balancer can pick another node.
-func TestRemovedNodeForwardsNothing(t *testing.T) {
-	t.Parallel()
-	c := forwarding(t)
+func testRemovedNodeForwardsNothing(t *testing.T, c *proc.Cluster) {
 	node := c.Follower()
 	conn := plain(t, node).Conn()
 	proc.Must(t, conn.Set(ctx, "k", "v", 0).Err())

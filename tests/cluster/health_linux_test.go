@@ -36,7 +36,7 @@ func TestHealthReadsTheSettings(t *testing.T) {
 	file := filepath.Join(dir, "node.yaml")
 	settings := "requirepass: secret\ntls-cert-file: DIR/node1.crt\ntls-key-file: DIR/node1.key\ntls-ca-cert-file: DIR/ca.crt\n"
 	proc.Must(t, os.WriteFile(file, []byte(strings.ReplaceAll(settings, "DIR", dir+"/ours")), 0o600))
-	n := proc.NewNode(t, "node1", longLeaderWait, "--config", file).Start()
+	n := proc.NewNode(t, "node1", "--config", file).Start()
 	_, port, _ := net.SplitHostPort(n.HTTP)
 	wantHealth(t, "0.0.0.0:"+port, "--voter --wait 1m --config "+file, 0, "ready")
 	wantHealth(t, n.HTTP, "--safe-to-stop --wait 1h --config "+file, 4, "needs 1 of 1 voters")
@@ -73,7 +73,7 @@ func TestSystemdNotify(t *testing.T) {
 			t.Fatalf("got %q, %v, want %q", got[:size], err, want)
 		}
 	}
-	n := proc.NewNode(t, "node1", longLeaderWait)
+	n := proc.NewNode(t, "node1")
 	n.Env = []string{"NOTIFY_SOCKET=" + path}
 	n.Start()
 	listening := "READY=1\nSTATUS=Listening on " + n.RESP

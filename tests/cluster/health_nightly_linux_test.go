@@ -10,8 +10,8 @@ import (
 
 func TestHealthOfLearnerAndMinority(t *testing.T) {
 	t.Parallel()
-	voter := proc.NewNode(t, "voter", stable).Start()
-	learner := proc.NewNode(t, "learner", stable).Start().WaitReady(proc.Timeout)
+	voter := proc.NewNode(t, "voter").Start()
+	learner := proc.NewNode(t, "learner").Start().WaitReady(proc.Timeout)
 	wantHealth(t, voter.HTTP, "--voter --wait 1m", 0, "ready")
 	voter.MustDo("RAFT.JOIN", "learner", learner.Raft, "LEARNER")
 	proc.ClusterOf(t, voter, learner).WaitCaughtUp(learner)

@@ -2,27 +2,15 @@ package cluster
 
 import (
 	"fmt"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tmpdir"
 )
-
-// stable selects the long election timeout, 1.5 s instead of 300 ms. Tests that assume that
-// leadership moves only when they move it use this flag, because a busy machine can stall a node
-// for longer than the short timeout. It does not delay a failover after a leader exits.
-const stable = "--network=wan"
-
-// longLeaderWait lets requests outlast several elections or a slow bootstrap, for nodes that keep
-// the short election timeout.
-const longLeaderWait = "--leader-wait=30s"
-
-// startStable starts a cluster with the long election timeout.
-func startStable(t *testing.T, size int, flags ...string) *proc.Cluster {
-	t.Helper()
-	return proc.StartCluster(t, size, append([]string{stable}, flags...)...)
-}
 
 // limits selects how a test body that is shared with timing_test.go treats wall time.
 type limits bool
@@ -41,19 +29,12 @@ func (l limits) within(d time.Duration) time.Duration {
 	return proc.Timeout
 }
 
-// network returns the flag that sets the election timeout.
-func (l limits) network() string {
+// flags returns the flags that set the election timeout, followed by more.
+func (l limits) flags(more ...string) []string {
 	if l == strict {
-		return "--network=lan"
+		return slices.Concat(proc.ShortTimeouts, more)
 	}
-	return stable
-}
-
-func argsOfRDB(line string) (args []any) {
-	for word := range strings.FieldsSeq(line) {
-		args = append(args, word)
-	}
-	return args
+	return more
 }
 
 // retry runs an idempotent command until it succeeds. It is for nodes whose --leader-wait is so
@@ -74,4 +55,20 @@ func words(line string) (args []any) {
 		args = append(args, strings.NewReplacer("␣", " ", "⏎", "\n").Replace(w))
 	}
 	return args
+}
+
+// startOnDisk is like proc.StartCluster for three nodes whose syncs take time, or that write much.
+func startOnDisk(t *testing.T, flags ...string) *proc.Cluster {
+	t.Helper()
+	return proc.StartClusterOf(t, nodesOnDisk(t, flags...)...)
+}
+
+func nodesOnDisk(t *testing.T, flags ...string) (nodes []*proc.Node) {
+	dir := tmpdir.OnDisk(t) // created first, so that it is removed after the nodes have exited
+	for i := range 3 {
+		n := proc.NewNode(t, fmt.Sprint("node", i+1), slices.Clone(flags)...)
+		n.Dir = filepath.Join(dir, n.ID)
+		nodes = append(nodes, n)
+	}
+	return nodes
 }

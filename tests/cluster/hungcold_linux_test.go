@@ -104,38 +104,6 @@ func awaitSuccessor(t *testing.T, c *proc.Cluster, leader *proc.Node, gate *file
 	return successor
 }
 
-// A node reads a cold value before it proposes a change to it. The APPEND therefore goes through a follower, which
-// leaves the leader's read to Apply. The leader still commits entries and sends heartbeats, but it applies nothing.
-func TestLeaderWithHungReadIsReplaced(t *testing.T) {
-	t.Parallel()
-	c, gate, forward := hangLeaderReads(t)
-	leader := c.Leader()
-	go plainAt(t, forward[c.Follower()]).Append(t.Context(), "key:0", "!")
-	awaitLogged(t, leader, `slow log entry is blocking clients.*APPEND`)
-	if got, want := awaitSuccessor(t, c, leader, gate).MustDo("GET", "key:0"), coldValue(0)+"!"; got != want {
-		t.Errorf("the committed APPEND left %d bytes, want %d", len(fmt.Sprint(got)), len(want))
-	}
-}
-
-// The APPEND waits before it is proposed. The leader applies all entries, but serves no cold key.
-func TestLeaderWithHungReadBeforeProposalIsReplaced(t *testing.T) {
-	t.Parallel()
-	c, gate, _ := hangLeaderReads(t)
-	leader := c.Leader()
-	go leader.Client().Append(t.Context(), "key:0", "!")
-	awaitSuccessor(t, c, leader, gate).MustDo("APPEND", "key:1", "!")
-
-	if leader.Ready() == nil {
-		t.Error("/readyz passes")
-	}
-	if ms, _ := leader.MustDo("RAFT.STATUS").(map[any]any)["hung-cold-io-ms"].(int64); ms == 0 {
-		t.Error("RAFT.STATUS shows no hung read")
-	}
-	if report := fmt.Sprint(leader.MustDo("RAFT.DOCTOR")); !strings.Contains(report, leader.ID+" has a read or write of a cold file") {
-		t.Errorf("RAFT.DOCTOR shows no hung read:\n%s", report)
-	}
-}
-
 // While the leader cannot make values cold, the writes to its cold keys wait, and with them all forwarded writes.
 // It applies every entry, so only the age of the call shows the fault.
 func TestLeaderWithHungColdWriteIsReplaced(t *testing.T) {
@@ -148,8 +116,9 @@ func TestLeaderWithHungColdWriteIsReplaced(t *testing.T) {
 	awaitSuccessor(t, c, leader, gate).MustDo("APPEND", "key:0", "!")
 }
 
-// The test takes api.StuckTimeout.
-func TestHungReadReleasesItsClients(t *testing.T) {
+// A node reads a cold value before it proposes a change to it. The leader therefore applies all entries, but serves no
+// cold key. The test takes api.StuckTimeout.
+func TestLeaderWithHungReadIsReplaced(t *testing.T) {
 	t.Parallel()
 	c, gate, forward := hangLeaderReads(t)
 	leader := c.Leader()
@@ -168,6 +137,16 @@ func TestHungReadReleasesItsClients(t *testing.T) {
 		})
 	}
 	successor := awaitSuccessor(t, c, leader, gate)
+	if leader.Ready() == nil {
+		t.Error("/readyz passes")
+	}
+	if ms, _ := leader.MustDo("RAFT.STATUS").(map[any]any)["hung-cold-io-ms"].(int64); ms == 0 {
+		t.Error("RAFT.STATUS shows no hung read")
+	}
+	if report := fmt.Sprint(leader.MustDo("RAFT.DOCTOR")); !strings.Contains(report, leader.ID+" has a read or write of a cold file") {
+		t.Errorf("RAFT.DOCTOR shows no hung read:\n%s", report)
+	}
+
 	clients.Wait()
 	successor.MustDo("SET", "key:1", "later")
 	plain := plainAt(t, forward[leader])

@@ -19,11 +19,11 @@ func TestIdleNodesRarelyWake(t *testing.T) {
 	const window = 2 * time.Second
 	for size, maxRate := range map[int]float64{1: 150, 3: 300} {
 		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
-			first := proc.NewNode(t, "node1").Start().WaitReady(proc.Timeout)
+			first := proc.NewNode(t, "node1", proc.ShortTimeouts...).Start().WaitReady(proc.Timeout)
 			first.MustDo("SET", "k", "v", "EX", 3600)
 			c := proc.ClusterOf(t, first)
 			for i := 2; i <= size; i++ {
-				c.Add(proc.NewNode(t, fmt.Sprint("node", i)).Start("--join", first.Raft))
+				c.Add(proc.NewNode(t, fmt.Sprint("node", i), proc.ShortTimeouts...).Start("--join", first.Raft))
 			}
 			c.WaitVoters(size)
 			proc.Eventually(t, 30*time.Second, "cluster is idle", func() error {

@@ -12,7 +12,7 @@ import (
 // A node logs an unreachable or non-Raft seed once, and retries until the seed is available.
 func TestJoinUnreachableSeed(t *testing.T) {
 	t.Parallel()
-	first := proc.NewNode(t, "node1", longLeaderWait)
+	first := proc.NewNode(t, "node1")
 	outsider := proc.NewNode(t, "stranger").Start().WaitReady(proc.Timeout)
 	n := proc.NewNode(t, "node2", "--join", first.Raft+","+outsider.RESP).Start()
 	warnings := func() (count int, line string) {

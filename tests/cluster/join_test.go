@@ -17,31 +17,17 @@ import (
 
 // A node that joins with an ID already in use must exit with a one-line remedy, without affecting
 // the cluster.
-func TestJoinUnderTakenID(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3)
+func testJoinUnderTakenID(t *testing.T, c *proc.Cluster) {
 	for _, taken := range []string{"node1", "node3"} {
-		n := proc.NewNode(t, taken, "--join", c.Nodes[0].Raft).Start()
-		var status *exec.ExitError
-		if err := n.Wait(proc.Timeout); !errors.As(err, &status) {
-			t.Errorf("%s: exited with %v, want nonzero status", taken, err)
-		}
-		if line := n.LogTail(1); !strings.Contains(line, "in use") || !strings.Contains(line, "--node-id") {
-			t.Errorf("%s: last log line is %q", taken, line)
-		}
+		wantRefusal(t, proc.NewNode(t, taken, "--join", c.Nodes[0].Raft).Start(), "in use", "--node-id")
 	}
 	c.WaitVoters(3)
 	c.Leader().MustDo("SET", "k", "v")
 }
 
-// A removed node redirects clients to its former cluster.
-func TestClientsOfRemovedNode(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3)
-	gone := c.Follower()
-	leader := c.Leader()
+// checkClientsOfRemovedNode checks that a removed node redirects clients to the two members that remain.
+func checkClientsOfRemovedNode(t *testing.T, leader, gone *proc.Node) {
 	leader.MustDo("SET", "k", "v")
-	leader.MustDo("RAFT.LEAVE", gone.ID)
 	proc.Eventually(t, proc.Timeout, "node detects its removal", func() error {
 		s, err := gone.Status()
 		if err == nil && (s.Role != "removed" || s.Leader != leader.RESP || len(s.Nodes) != 2) {
@@ -57,7 +43,7 @@ func TestClientsOfRemovedNode(t *testing.T) {
 	if _, err := gone.ReadOnly().Get(ctx, "k").Result(); err == nil {
 		t.Error("node served a read after READONLY")
 	}
-	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{gone.RESP}})
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{gone.RESP}, ReadTimeout: proc.Timeout})
 	defer client.Close()
 	if got, err := client.Get(ctx, "k").Result(); got != "v" || err != nil {
 		t.Errorf("a cluster client that knows the removed node only: %q, %v", got, err)
@@ -74,4 +60,51 @@ func TestClientsOfRemovedNode(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// wantRefusal waits until n exits with an error, and checks its last log line.
+func wantRefusal(t *testing.T, n *proc.Node, parts ...string) {
+	t.Helper()
+	if _, failed := errors.AsType[*exec.ExitError](n.Wait(proc.Timeout)); !failed {
+		t.Errorf("%s has not exited with a nonzero status", n.ID)
+	}
+	for _, part := range parts {
+		if line := n.LogTail(1); !strings.Contains(line, part) {
+			t.Errorf("%s: last log line is %q, want %q in it", n.ID, line, part)
+		}
+	}
+}
+
+// A node that lost its disk can rejoin with the same ID after being removed. A node started on the
+// old data directory must detect that it is no longer a member, or the voter would exist twice.
+func testNodeReturnsWithoutItsDisk(t *testing.T, c *proc.Cluster) {
+	old := c.Nodes[0]
+	c.Leader().MustDo("SET", "k", "v")
+	old.Kill()
+	leader, dir, remedy := c.Leader(), old.Dir, "raftkv members replace "+old.ID
+	old.Dir += ".empty" // the node has no --join, and must not bootstrap a second cluster
+	wantRefusal(t, old.Start(), remedy)
+	old.Dir = dir
+	asking := proc.NewNode(t, old.ID, "--join", leader.Raft).Start()
+	wantRefusal(t, asking, remedy)
+	leader.MustDo("RAFT.LEAVE", old.ID)
+	asking.Start().WaitReady(proc.Timeout)
+	c.Nodes = append(without(c.Nodes, old), asking)
+	c.WaitVoters(3)
+
+	old.Start()
+	proc.Eventually(t, proc.Timeout, "old node detects its removal", func() error {
+		s, err := old.Status()
+		if err == nil && s.Role != "removed" {
+			err = errors.New(s.Role)
+		}
+		return err
+	})
+	old.AwaitLog(t, "a fresh --data-dir to join again")
+	c.Leader().MustDo("SET", "k", "w")
+	c.WaitCaughtUp(asking)
+	if got, err := asking.ReadOnly().Get(ctx, "k").Result(); got != "w" {
+		t.Errorf("GET k = %q, %v", got, err)
+	}
+	c.WaitVoters(3)
 }

@@ -15,7 +15,7 @@ import (
 // staleness.
 func TestLevelsWithoutALeader(t *testing.T) {
 	t.Parallel()
-	c := startStable(t, 3, "--leader-wait", "1s")
+	c := proc.StartCluster(t, 3, "--leader-wait", "1s")
 	node := c.Follower()
 	retry(t, c.Leader(), "SET", "k", "v", "EX", 3600)
 	conn := plain(t, node).Conn()
@@ -63,6 +63,12 @@ func TestLevelsWithoutALeader(t *testing.T) {
 		if (res.StatusCode == 200) != (level != "") || res.Header.Get("Read-Level") != level {
 			t.Errorf("GET at the level %q: %s, %v", level, res.Status, res.Header)
 		}
+	}
+	if err := node.ReadOnly().Get(ctx, "k").Err(); err == nil {
+		t.Error("a read after READONLY has succeeded without a leader")
+	}
+	if s, err := node.Status(); err != nil || s.NodeID != node.ID || len(s.Nodes) != 3 {
+		t.Errorf("RAFT.STATUS in a minority: %+v, %v, want all three nodes", s, err)
 	}
 	if err := conn.Get(ctx, "k").Err(); err == nil {
 		t.Error("per-request consistency level persisted")

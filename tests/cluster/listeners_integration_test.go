@@ -4,7 +4,7 @@ package cluster
 
 import (
 	"context"
-	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,21 +23,19 @@ func openRueidis(t *testing.T, o rueidis.ClientOption) rueidis.Client {
 	return c
 }
 
-func TestRueidisOnExtraPorts(t *testing.T) {
-	t.Parallel()
-	f := startMultiPortCluster(t, "forward", "outside")
-	follower := f.Follower()
+func testRueidisOnExtraPorts(t *testing.T, c *proc.Cluster) {
+	follower := c.Follower()
 
 	t.Run("rueidis finds a single Redis", func(t *testing.T) {
-		rue := openRueidis(t, rueidis.ClientOption{InitAddress: []string{f.at("forward", follower)}, SelectDB: 5})
+		rue := openRueidis(t, rueidis.ClientOption{InitAddress: []string{addrOf("forward", follower)}, SelectDB: 5})
 		if rue.Mode() != rueidis.ClientModeStandalone {
 			t.Errorf("client mode is %s", rue.Mode())
 		}
 		proc.Must(t, rue.Do(ctx, rue.B().Mset().KeyValue().KeyValue("foo", "1").KeyValue("bar", "2").Build()).Error())
-		proc.Must(t, has(plainAt(t, f.at("forward", follower)).Info(ctx).Val(), "role:master"))
+		proc.Must(t, has(plainAt(t, addrOf("forward", follower)).Info(ctx).Val(), "role:master"))
 	})
 	t.Run("rueidis follows REDIRECT", func(t *testing.T) {
-		for _, addr := range []string{follower.RESP, f.at("forward", follower)} {
+		for _, addr := range []string{follower.RESP, addrOf("forward", follower)} {
 			rue := openRueidis(t, rueidis.ClientOption{InitAddress: []string{addr}, Standalone: rueidis.StandaloneOption{EnableRedirect: true}})
 			proc.Must(t, rue.Do(ctx, rue.B().Set().Key("foo").Value("x").Build()).Error())
 		}
@@ -46,66 +44,59 @@ func TestRueidisOnExtraPorts(t *testing.T) {
 
 // Sentinel clients follow the leader through a transfer and kill -9, with and without extra ports.
 // Every node notifies its subscribers.
-func TestSentinelClients(t *testing.T) {
-	t.Parallel()
-	for _, kinds := range [][]string{nil, {"sentinel"}, {"forward", "sentinel"}, {"forward", "--follower-role=replica"}} {
-		t.Run(fmt.Sprint(kinds), func(t *testing.T) {
-			t.Parallel()
-			f := startMultiPortCluster(t, kinds...)
-			var sentinels []string
-			events := map[*proc.Node]*redis.PubSub{}
-			for _, n := range f.Nodes {
-				sentinels = append(sentinels, f.at("sentinel", n))
-				events[n] = plainAt(t, f.at("sentinel", n)).Subscribe(ctx, "+switch-master", "+sdown", "-sdown")
-				defer events[n].Close()
-				_, err := events[n].Receive(ctx)
-				proc.Must(t, err)
+func testSentinelClients(t *testing.T, c *proc.Cluster) {
+	var sentinels []string
+	events := map[*proc.Node]*redis.PubSub{}
+	for _, n := range c.Nodes {
+		sentinels = append(sentinels, addrOf("sentinel", n))
+		events[n] = plainAt(t, addrOf("sentinel", n)).Subscribe(ctx, "+switch-master", "+sdown", "-sdown")
+		defer events[n].Close()
+		_, err := events[n].Receive(ctx)
+		proc.Must(t, err)
+	}
+	failover := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: sentinels, DB: 3, ReadTimeout: proc.Timeout})
+	defer failover.Close()
+	rue := openRueidis(t, rueidis.ClientOption{InitAddress: sentinels, Sentinel: rueidis.SentinelOption{MasterSet: "mymaster"}, SelectDB: 3})
+	wantEvent := func(channel, before string, about *proc.Node, listeners ...*proc.Node) {
+		t.Helper()
+		for _, n := range listeners {
+			awaitEvent(t, events[n], channel, before+" "+strings.Replace(addrOf("forward", about), ":", " ", 1))
+		}
+	}
+	write := func(value string) {
+		t.Helper()
+		proc.Eventually(t, proc.Timeout, "go-redis writes", func() error { return failover.Set(ctx, "k", value, 0).Err() })
+		proc.Eventually(t, proc.Timeout, "rueidis writes", func() error {
+			old, err := rue.Do(ctx, rue.B().Getset().Key("k").Value(value).Build()).ToString()
+			if err == nil && old != value {
+				t.Errorf("rueidis reads %q, want %q", old, value)
 			}
-			failover := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: sentinels, DB: 3})
-			defer failover.Close()
-			rue := openRueidis(t, rueidis.ClientOption{InitAddress: sentinels, Sentinel: rueidis.SentinelOption{MasterSet: "mymaster"}, SelectDB: 3})
-			wantEvent := func(channel, before string, about *proc.Node, listeners ...*proc.Node) {
-				t.Helper()
-				for _, n := range listeners {
-					awaitEvent(t, events[n], channel, before+" "+strings.Replace(f.at("forward", about), ":", " ", 1))
-				}
-			}
-			write := func(value string) {
-				t.Helper()
-				proc.Eventually(t, proc.Timeout, "go-redis writes", func() error { return failover.Set(ctx, "k", value, 0).Err() })
-				proc.Eventually(t, proc.Timeout, "rueidis writes", func() error {
-					old, err := rue.Do(ctx, rue.B().Getset().Key("k").Value(value).Build()).ToString()
-					if err == nil && old != value {
-						t.Errorf("rueidis reads %q, want %q", old, value)
-					}
-					return err
-				})
-			}
-			write("first")
-			next := f.Follower()
-			f.Leader().MustDo("RAFT.TRANSFER", next.ID)
-			wantEvent("+switch-master", "", next, f.Nodes...)
-			write("transferred")
-
-			dead := f.Leader()
-			dead.Kill()
-			write("killed")
-			wantEvent("+sdown", "", dead, f.Leader(), f.Follower())
-			if slots := f.Leader().MustDo("CLUSTER", "SLOTS"); has(slots, portOf(dead.RESP)) == nil {
-				t.Errorf("the dead node is in %v", slots)
-			}
-			living := []*proc.Node{f.Leader(), f.Follower()}
-			dead.Start()
-			wantEvent("-sdown", "", dead, living...)
-
-			before := f.Leader()
-			proc.Must(t, has(f.Follower().MustDo("SENTINEL", "FAILOVER", "mymaster"), "OK"))
-			if f.Leader() == before {
-				t.Error("SENTINEL FAILOVER did not change the leader")
-			}
-			write("failed over")
+			return err
 		})
 	}
+	write("first")
+	next := c.Follower()
+	c.Leader().MustDo("RAFT.TRANSFER", next.ID)
+	wantEvent("+switch-master", "", next, c.Nodes...)
+	write("transferred")
+
+	dead := c.Leader()
+	dead.Kill()
+	write("killed")
+	wantEvent("+sdown", "", dead, c.Leader(), c.Follower())
+	if slots := c.Leader().MustDo("CLUSTER", "SLOTS"); has(slots, portOf(dead.RESP)) == nil {
+		t.Errorf("the dead node is in %v", slots)
+	}
+	living := []*proc.Node{c.Leader(), c.Follower()}
+	dead.Start()
+	wantEvent("-sdown", "", dead, living...)
+
+	before := c.Leader()
+	proc.Must(t, has(c.Follower().MustDo("SENTINEL", "FAILOVER", "mymaster"), "OK"))
+	if c.Leader() == before {
+		t.Error("SENTINEL FAILOVER did not change the leader")
+	}
+	write("failed over")
 }
 
 // awaitEvent discards messages until a message on channel contains part.
@@ -124,20 +115,41 @@ func awaitEvent(t *testing.T, events *redis.PubSub, channel, part string) {
 	}
 }
 
-// A follower that has lost its peers, and that no client has asked before, names the last leader.
-func TestSentinelNamesLastLeader(t *testing.T) {
-	t.Parallel()
-	f := startMultiPortCluster(t, "sentinel")
-	leader, survivor := f.Leader(), f.Follower()
-	for _, n := range f.Nodes {
-		if n != leader && n != survivor {
-			n.Kill()
-		}
+// With a Sentinel port, a client that discovers the master once and then reuses its connection, as
+// redis-py does, is unaffected by a transfer. A cluster client gets MOVED.
+func testFormerMasterServesItsSentinelClients(t *testing.T, c *proc.Cluster) {
+	leader, next := c.Leader(), c.Follower()
+	clustered, plain := plainAt(t, leader.RESP).Conn(), plainAt(t, leader.RESP).Conn()
+	defer clustered.Close()
+	defer plain.Close()
+	proc.Must(t, clustered.Do(ctx, "CLUSTER", "SLOTS").Err())
+	proc.Must(t, plain.Incr(ctx, "n").Err())
+	next.MustDo("RAFT.TRANSFER", next.ID)
+	if n, err := plain.Incr(ctx, "n").Result(); n != 2 {
+		t.Errorf("after the transfer: %d, %v", n, err)
 	}
-	leader.Kill()
-	proc.Eventually(t, proc.Timeout, "the follower to miss its leader", func() error {
-		return has(survivor.MustDo("INFO", "replication"), "master_link_status:down")
-	})
-	got := plainAt(t, f.at("sentinel", survivor)).Do(ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
-	proc.Must(t, has(got, portOf(leader.RESP)))
+	proc.Must(t, has(clustered.Incr(ctx, "n").Err(), "MOVED"))
+}
+
+// Clients that prefer replicas can read with every combination of flags. rueidis insists on a node
+// that reports itself as a replica.
+func testSentinelClientsFindReplicas(t *testing.T, c *proc.Cluster) {
+	role := "master" // of the node that serves the reads
+	if n := c.Nodes[0]; addrOf("sentinel", n) != n.RESP || slices.Contains(n.Flags, "--follower-role=replica") {
+		role = "slave"
+	}
+	c.Leader().MustDo("SET", "k", "v")
+	replicas := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: []string{c.Leader().RESP}, ReplicaOnly: true, ReadTimeout: proc.Timeout})
+	defer replicas.Close()
+	if got, err := replicas.Get(ctx, "k").Result(); got != "v" {
+		t.Errorf("go-redis: %q, %v", got, err)
+	}
+	proc.Must(t, has(replicas.Do(ctx, "ROLE").Val(), role))
+	if role != "slave" {
+		return
+	}
+	rue := openRueidis(t, rueidis.ClientOption{InitAddress: c.Addrs(), Sentinel: rueidis.SentinelOption{MasterSet: "mymaster"}, ReplicaOnly: true})
+	if got, err := rue.Do(ctx, rue.B().Get().Key("k").Build()).ToString(); got != "v" {
+		t.Errorf("rueidis: %q, %v", got, err)
+	}
 }

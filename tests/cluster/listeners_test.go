@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,40 +14,32 @@ import (
 	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
-// multiPortCluster is a three-node cluster with extra listeners.
-type multiPortCluster struct {
-	*proc.Cluster
-	ports map[string]map[*proc.Node]string // keyed by flag prefix
-}
-
-// startMultiPortCluster opens a listener of each kind. A kind that starts with -- is a flag instead.
-func startMultiPortCluster(t *testing.T, kinds ...string) multiPortCluster {
-	f := multiPortCluster{ports: map[string]map[*proc.Node]string{}}
-	nodes := []*proc.Node{proc.NewNode(t, "node1", stable), proc.NewNode(t, "node2", stable), proc.NewNode(t, "node3", stable)}
+// startMultiPortCluster starts three nodes with a listener of each kind. A kind that starts with -- is a flag instead.
+func startMultiPortCluster(t *testing.T, kinds ...string) *proc.Cluster {
+	t.Helper()
+	nodes := []*proc.Node{proc.NewNode(t, "node1"), proc.NewNode(t, "node2"), proc.NewNode(t, "node3")}
 	for _, kind := range kinds {
-		f.ports[kind] = map[*proc.Node]string{}
 		for _, n := range nodes {
 			if strings.HasPrefix(kind, "--") {
 				n.Flags = append(n.Flags, kind)
-				continue
+			} else {
+				n.Flags = append(n.Flags, "--"+kind+"-addr", ports.Free(t))
 			}
-			f.ports[kind][n] = ports.Free(t)
-			n.Flags = append(n.Flags, "--"+kind+"-addr", f.ports[kind][n])
 		}
 	}
-	f.Cluster = proc.StartClusterOf(t, nodes...)
+	c := proc.StartClusterOf(t, nodes...)
 	for _, n := range nodes {
 		proc.Eventually(t, proc.Timeout, n.ID+" has discovered its peers", func() error {
 			return has(fmt.Sprint(n.Do("SENTINEL", "CKQUORUM", "mymaster")), "OK 3 ")
 		})
 	}
-	return f
+	return c
 }
 
-// at returns the address of n's listener of the given kind, or of its main listener.
-func (f multiPortCluster) at(kind string, n *proc.Node) string {
-	if addr := f.ports[kind][n]; addr != "" {
-		return addr
+// addrOf returns the address of n's listener of the given kind, or of its main listener.
+func addrOf(kind string, n *proc.Node) string {
+	if i := slices.Index(n.Flags, "--"+kind+"-addr"); i >= 0 {
+		return n.Flags[i+1]
 	}
 	return n.RESP
 }
@@ -69,16 +62,14 @@ func portOf(addr string) string {
 	return port
 }
 
-func TestOutsideClientsStayOutside(t *testing.T) {
-	t.Parallel()
-	f := startMultiPortCluster(t, "forward", "outside")
-	leader, follower := f.Leader(), f.Follower()
+func testOutsideClientsStayOutside(t *testing.T, c *proc.Cluster) {
+	leader, follower := c.Leader(), c.Follower()
 
-	c := plainAt(t, f.at("outside", follower))
-	proc.Must(t, has(c.Get(ctx, "foo").Err(), "MOVED 12182 "+f.at("outside", leader)))
-	slots := c.Do(ctx, "CLUSTER", "SLOTS").Val()
-	for _, n := range f.Nodes {
-		proc.Must(t, has(slots, portOf(f.at("outside", n))))
+	client := plainAt(t, addrOf("outside", follower))
+	proc.Must(t, has(client.Get(ctx, "foo").Err(), "MOVED 12182 "+addrOf("outside", leader)))
+	slots := client.Do(ctx, "CLUSTER", "SLOTS").Val()
+	for _, n := range c.Nodes {
+		proc.Must(t, has(slots, portOf(addrOf("outside", n))))
 	}
 }
 
@@ -86,7 +77,7 @@ func TestOutsideClientsStayOutside(t *testing.T) {
 func TestExtraPortsShareLimits(t *testing.T) {
 	t.Parallel()
 	forward, sentinel, outside := ports.Free(t), ports.Free(t), ports.Free(t)
-	n := proc.NewNode(t, "node1", longLeaderWait, "--forward-addr", forward, "--sentinel-addr", sentinel, "--outside-addr", outside,
+	n := proc.NewNode(t, "node1", "--forward-addr", forward, "--sentinel-addr", sentinel, "--outside-addr", outside,
 		"--requirepass", "secret", "--sentinel-name", "shop")
 	n.Password = "secret"
 	n.Start().WaitReady(proc.Timeout)
@@ -102,22 +93,4 @@ func TestExtraPortsShareLimits(t *testing.T) {
 		conn.Close()
 		proc.Must(t, has(string(text), "max number of clients"))
 	}
-}
-
-// With a Sentinel port, a client that discovers the master once and then reuses its connection, as
-// redis-py does, is unaffected by a transfer. A cluster client gets MOVED.
-func TestFormerMasterServesItsSentinelClients(t *testing.T) {
-	t.Parallel()
-	f := startMultiPortCluster(t, "sentinel")
-	leader, next := f.Leader(), f.Follower()
-	clustered, plain := plainAt(t, leader.RESP).Conn(), plainAt(t, leader.RESP).Conn()
-	defer clustered.Close()
-	defer plain.Close()
-	proc.Must(t, clustered.Do(ctx, "CLUSTER", "SLOTS").Err())
-	proc.Must(t, plain.Incr(ctx, "n").Err())
-	next.MustDo("RAFT.TRANSFER", next.ID)
-	if n, err := plain.Incr(ctx, "n").Result(); n != 2 {
-		t.Errorf("after the transfer: %d, %v", n, err)
-	}
-	proc.Must(t, has(clustered.Incr(ctx, "n").Err(), "MOVED"))
 }

@@ -5,13 +5,13 @@ package cluster
 import (
 	"net/http"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // The password is set while the node is down. Its clients must block, without a time limit, until
 // the node has loaded the password.
-func TestLoadingNodeWaitsForNewPassword(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3)
+func testLoadingNodeWaitsForNewPassword(t *testing.T, c *proc.Cluster) {
 	n := c.Follower()
 	c.WaitCaughtUp(n)
 	n.MustDo("RAFT.SNAPSHOT")

@@ -86,9 +86,7 @@ func awaitInfo(t *testing.T, n *proc.Node, line string) {
 	})
 }
 
-func TestLoadingNodeRedirects(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3)
+func testLoadingNodeRedirects(t *testing.T, c *proc.Cluster) {
 	n := c.Leader()
 	n.MustDo("SET", "k", "v")
 	n.MustDo("RAFT.SNAPSHOT")
@@ -101,7 +99,7 @@ func TestLoadingNodeRedirects(t *testing.T) {
 	proc.Eventually(t, proc.Timeout, "slot map lists the leader", func() error {
 		//lint:ignore SA1019 most cluster clients ask this way
 		slots, err := n.Client().ClusterSlots(ctx).Result()
-		if err != nil || slots[0].Nodes[0].Addr != proc.ClusterOf(t, otherNodes(c, n)...).Leader().RESP {
+		if err != nil || slots[0].Nodes[0].Addr != proc.ClusterOf(t, without(c.Nodes, n)...).Leader().RESP {
 			return fmt.Errorf("%v, %v", slots, err)
 		}
 		return nil
@@ -116,9 +114,7 @@ func TestLoadingNodeRedirects(t *testing.T) {
 }
 
 // A forwarding node sends no redirects while loading.
-func TestLoadingNodeThatForwards(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3, "--follower-mode", "forward")
+func testLoadingNodeThatForwards(t *testing.T, c *proc.Cluster) {
 	n := c.Follower()
 	n.MustDo("SET", "k", "v")
 	c.WaitCaughtUp(n)
@@ -133,18 +129,9 @@ func TestLoadingNodeThatForwards(t *testing.T) {
 	one.send("GET k\r\n", "$1", "v")
 }
 
-func otherNodes(c *proc.Cluster, except *proc.Node) (nodes []*proc.Node) {
-	for _, n := range c.Nodes {
-		if n != except {
-			nodes = append(nodes, n)
-		}
-	}
-	return nodes
-}
-
 func TestLoadingNodeWithoutLeader(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "node1", longLeaderWait, "--requirepass", "secret")
+	n := proc.NewNode(t, "node1", "--requirepass", "secret")
 	n.Password = "secret"
 	n.Start().WaitReady(proc.Timeout)
 	n.MustDo("SET", "k", "v")

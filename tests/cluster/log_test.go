@@ -48,7 +48,7 @@ func linesOf(t *testing.T, n *proc.Node) (lines []logLine) {
 }
 
 func testRoutineOperationsLogNoWarnings(t *testing.T, lim limits) {
-	c := proc.StartCluster(t, 4, lim.network(), "--log-format", "json")
+	c := proc.StartCluster(t, 4, lim.flags("--log-format", "json")...)
 	for range 3 {
 		proc.Eventually(t, proc.Timeout, "another leader", func() error {
 			_, err := c.Leader().Do("RAFT.TRANSFER")
@@ -86,9 +86,7 @@ func testRoutineOperationsLogNoWarnings(t *testing.T, lim limits) {
 }
 
 // A member's failure and recovery are each logged once, and all member listings agree.
-func TestDeadMemberIsLoggedOnce(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3, "--log-format", "json")
+func testDeadMemberIsLoggedOnce(t *testing.T, c *proc.Cluster) {
 	leader, dead := c.Leader(), c.Follower()
 	dead.Kill()
 	count := func(level, word string) (n int) {

@@ -2,8 +2,10 @@
 // go-redis and net/http as clients.
 //
 // Build tags select the tier; see package tier. Tests outside the timing tier run in parallel and
-// must pass on a busy machine. Use startStable for a test that assumes a fixed leader, and limits
-// for a test that also has a wall-time limit.
+// must pass on a busy machine. Use limits for a test that also has a wall-time limit.
+//
+// Most tests are scenarios that share a cluster; see proc.RunScenarios. Timeouts, elections and the edge cases of
+// membership are tested in simulated time, in package cluster.
 package cluster
 
 import (

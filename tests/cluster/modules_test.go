@@ -45,7 +45,7 @@ func (k *moduleKey) line(command string) string {
 }
 
 func (k *moduleKey) do(n *proc.Node, command string) any {
-	return n.MustDo(argsOfRDB(k.line(command))...)
+	return n.MustDo(words(k.line(command))...)
 }
 
 // createModuleKeys creates a key of each type, in the slot of tag.
@@ -100,7 +100,7 @@ func (c *rawClient) expect(want string, lines ...string) {
 
 func TestModuleTypesAreKeysLikeAnyOther(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "n1", longLeaderWait, "--notify-keyspace-events", "Kd", "--enable-debug-command", "yes").Start().WaitReady(proc.Timeout)
+	n := proc.NewNode(t, "n1", "--notify-keyspace-events", "Kd", "--enable-debug-command", "yes").Start().WaitReady(proc.Timeout)
 	keys := createModuleKeys(n, "a")
 	for _, k := range keys {
 		t.Run(k.category, func(t *testing.T) {
@@ -202,8 +202,8 @@ func checkObservers(t *testing.T, n *proc.Node, k *moduleKey) {
 func TestModuleTypesAreCopiedAndRecovered(t *testing.T) {
 	t.Parallel()
 	archive, file := t.TempDir(), filepath.Join(t.TempDir(), "backup.rdb")
-	n := proc.NewNode(t, "n1", longLeaderWait, "--backup-to", archive).Start().WaitReady(proc.Timeout)
-	other := proc.NewNode(t, "other", longLeaderWait).Start().WaitReady(proc.Timeout)
+	n := proc.NewNode(t, "n1", "--backup-to", archive).Start().WaitReady(proc.Timeout)
+	other := proc.NewNode(t, "other").Start().WaitReady(proc.Timeout)
 	keys := createModuleKeys(n, "a")
 	want := readModuleKeys(n, keys)
 
@@ -227,7 +227,7 @@ func TestModuleTypesAreCopiedAndRecovered(t *testing.T) {
 	want = readModuleKeys(n, keys)
 	proc.Eventually(t, proc.Timeout, "a live import", func() error {
 		for i, k := range keys {
-			if got, err := other.Do(argsOfRDB(k.line(k.read))...); !reflect.DeepEqual(got, want[i]) {
+			if got, err := other.Do(words(k.line(k.read))...); !reflect.DeepEqual(got, want[i]) {
 				return fmt.Errorf("%s: got %v, %v; want %v", k.key, got, err, want[i])
 			}
 		}

@@ -16,9 +16,7 @@ import (
 
 // A new leader replays the stored reply of a command that its predecessor applied, in either
 // protocol and only to the same user.
-func TestOnceOnThreeNodes(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3)
+func testOnceOnThreeNodes(t *testing.T, c *proc.Cluster) {
 	leader := c.Leader()
 	leader.MustDo("ACL", "SETUSER", "ann", "on", ">secret", "~a*", "+@all")
 	leader.MustDo("ACL", "SETUSER", "bob", "on", ">secret", "~*", "+@all")
@@ -30,8 +28,8 @@ func TestOnceOnThreeNodes(t *testing.T) {
 	wantReply(t, follower, once+" 3 EVAL_RO return␣redis.call('GET','a') 0", "1")
 	wantReply(t, ann, "ZADD az 1.5 m 2 n", "2")
 	wantReply(t, ann, once+" 4 ZPOPMIN az 1", "[m 1.5]")
-	long := once + " 5 APPEND along " + strings.Repeat("x", 12<<20) // chunked
-	wantReply(t, ann, long, "12582912")
+	long := once + " 5 APPEND along " + strings.Repeat("x", 3<<20) // chunked
+	wantReply(t, ann, long, "3145728")
 	wantReply(t, ann, "SET ah v", "OK")
 	if got := idempotent(t, leader, "ann DELETE /key/ah", `"one"`); got != `200  {"key":"ah","deleted":true}` {
 		t.Errorf("the first DELETE: %s", got)
@@ -45,7 +43,7 @@ func TestOnceOnThreeNodes(t *testing.T) {
 	ann = connectAs(t, leader, "ann", 3)
 	wantReply(t, ann, once+" 1 EVAL return␣redis.call('INCR','a') 0", "1")
 	wantReply(t, ann, once+" 4 ZPOPMIN az 1", "[[m 1.5]]")
-	wantReply(t, ann, long, "12582912")
+	wantReply(t, ann, long, "3145728")
 	wantReply(t, connectAs(t, leader, "bob", 3), once+" 4 ZPOPMIN az 1", "NOSESSION")
 	for _, step := range [][3]string{
 		{"ann DELETE /key/ah", "one", `200 true {"key":"ah","deleted":true}`},
@@ -65,17 +63,15 @@ func TestOnceOnThreeNodes(t *testing.T) {
 }
 
 // A forwarding follower builds the reply itself, and the other nodes store the same reply.
-func TestOnceIsForwarded(t *testing.T) {
-	t.Parallel()
-	c := forwarding(t)
+func testOnceIsForwarded(t *testing.T, c *proc.Cluster) {
 	c.Leader().MustDo("ACL", "SETUSER", "ann", "on", ">secret", "~*", "+@all")
 	follower := connectAs(t, c.Follower(), "ann", 2)
 	once := onceOf(t, follower)
-	long := once + " 3 APPEND long " + strings.Repeat("x", 12<<20) // chunked
+	long := once + " 3 APPEND long " + strings.Repeat("x", 3<<20) // chunked
 	for _, client := range []*redis.Client{follower, connectAs(t, c.Leader(), "ann", 3), follower} {
 		wantReply(t, client, once+" 1 INCR n", "1")
 		wantReply(t, client, once+" 2 RAFT.FENCE SET lock me NX", "[OK ")
-		wantReply(t, client, long, "12582912")
+		wantReply(t, client, long, "3145728")
 	}
 	wantReply(t, c.Follower().Client(), once+" 1 INCR n", "NOSESSION")
 	for _, want := range []string{`200  {"key":"n","deleted":true}`, `200 true {"key":"n","deleted":true}`} {

@@ -39,7 +39,7 @@ func onceOf(t *testing.T, c redis.UniversalClient) string {
 // A prefixed command is subject to the same rules as the bare command.
 func TestOnceKeepsTheRules(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "node1", longLeaderWait).Start().WaitReady(proc.Timeout)
+	n := proc.NewNode(t, "node1").Start().WaitReady(proc.Timeout)
 	n.MustDo("ACL", "SETUSER", "ann", "on", ">secret", "~a*", "+@all", "-del", "-raft.fence")
 	admin, ann := n.Client(), connectAs(t, n, "ann", 3)
 	once := onceOf(t, ann)

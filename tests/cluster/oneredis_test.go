@@ -34,9 +34,7 @@ func subscribe(t *testing.T, n *proc.Node, channel string) *redis.PubSub {
 }
 
 // Redisson's JCache waits for an answer from each receiver that a script's PUBLISH reports.
-func TestScriptCountsReceivers(t *testing.T) {
-	t.Parallel()
-	c := forwarding(t)
+func testScriptCountsReceivers(t *testing.T, c *proc.Cluster) {
 	const byKey, byArgument = "return redis.call('PUBLISH', KEYS[1], 'm')", "return redis.call(ARGV[1], ARGV[2], 'm')"
 	subscribe(t, c.Follower(), "other")
 	wantAtEveryNode(t, c, "0", "EVAL", byKey, 1, "news")
@@ -55,9 +53,7 @@ func TestScriptCountsReceivers(t *testing.T) {
 }
 
 // Three forwarding nodes count their subscribers and clients like one Redis.
-func TestOneRedisBehindEveryNode(t *testing.T) {
-	t.Parallel()
-	c := forwarding(t)
+func testOneRedisBehindEveryNode(t *testing.T, c *proc.Cluster) {
 	const expire = "local n = 0 for i=1,3 do if redis.call('PUBLISH','c',i)==0 then break end n = i end return n"
 	proc.Eventually(t, proc.Timeout, "a script to find no subscriber", func() error {
 		return has(c.Leader().MustDo("EVAL", "return 'got ' .. redis.call('PUBLISH', 'c', 'm')", 0), "got 0")
@@ -106,9 +102,7 @@ func TestOneRedisBehindEveryNode(t *testing.T) {
 }
 
 // The leader's slow log names the client of a command that a follower has forwarded.
-func TestSlowlogOfForwardedCommand(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 2)
+func testSlowlogOfForwardedCommand(t *testing.T, c *proc.Cluster) {
 	leader := c.Leader()
 	leader.MustDo("CONFIG", "SET", "slowlog-log-slower-than", 0)
 	proc.Must(t, plain(t, c.Follower(), func(o *redis.Options) { o.ClientName = "janitor" }).FlushAll(ctx).Err())

@@ -17,7 +17,7 @@ import (
 // change, and pending requests must get correct replies.
 func TestPauseOfSeveralNodes(t *testing.T) {
 	const tries, apart = 3, 25 * time.Millisecond // apart is the delay between staggered nodes
-	c := proc.StartCluster(t, 3)
+	c := proc.StartCluster(t, 3, proc.ShortTimeouts...)
 	for _, tt := range []struct {
 		name  string
 		nodes []int // in pause and resume order; 0 is the leader

@@ -10,12 +10,11 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
-	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 func TestUndoFlushAllAfterFailovers(t *testing.T) {
 	t.Parallel()
-	dir, phase := t.TempDir(), tier.Size(5_000, 100_000)
+	dir, phase := t.TempDir(), 20_000
 	c := proc.StartCluster(t, 3, "--backup-to", dir)
 	c.Leader().MustDo("ACL", "SETUSER", "app", "on", ">secret", "+get")
 	awaitArchived(t, c.Leader())

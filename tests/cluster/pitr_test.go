@@ -101,7 +101,7 @@ func (w *pacedWriters) await(t *testing.T, count int) (keys []string) {
 func TestCrashAfterSnapshotLeavesNoGap(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	n := proc.NewNode(t, "n1", longLeaderWait, "--backup-to", dir).Start().WaitReady(proc.Timeout)
+	n := proc.NewNode(t, "n1", "--backup-to", dir).Start().WaitReady(proc.Timeout)
 	n.MustDo("SET", "archived", "v")
 	awaitArchived(t, n)
 	proc.Fill(t, n.Client(), "early", 10)
@@ -116,7 +116,7 @@ func TestCrashAfterSnapshotLeavesNoGap(t *testing.T) {
 func TestRestoreFromArchive(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	n := proc.NewNode(t, "n1", longLeaderWait, "--backup-to", dir).Start().WaitReady(proc.Timeout)
+	n := proc.NewNode(t, "n1", "--backup-to", dir).Start().WaitReady(proc.Timeout)
 	n.MustDo("SET", "lasting", "v", "EX", "100000")
 	awaitArchived(t, n)
 	deadline := n.MustDo("PEXPIRETIME", "lasting")
@@ -149,7 +149,7 @@ func TestRestoreFromArchive(t *testing.T) {
 	wantOutput(t, 1, "the archive has a gap", "restore", dir, "--dry-run")
 	wantOutput(t, 2, "is not a log index", "restore", dir, "--until", "", "--dry-run")
 
-	other := proc.NewNode(t, "other", longLeaderWait, "--backup-to", dir).Start().WaitReady(proc.Timeout)
+	other := proc.NewNode(t, "other", "--backup-to", dir).Start().WaitReady(proc.Timeout)
 	other.MustDo("SET", "k", "v")
 	awaitArchived(t, other)
 	status, err := other.Status()
@@ -158,9 +158,9 @@ func TestRestoreFromArchive(t *testing.T) {
 	wantOutput(t, 0, "has 1 key", "restore", dir, "--dry-run", "--cluster", status.ClusterID[:8])
 }
 
-func TestChangesAreLoggedWithTheirClient(t *testing.T) {
+func TestChangesAreLoggedAndRemovedNodeRedirects(t *testing.T) {
 	t.Parallel()
-	c := startStable(t, 3)
+	c := proc.StartCluster(t, 3)
 	n, leaving := c.Follower(), c.Leader()
 	const client = ` index=[1-9]\d* user=default address=127\.`
 	n.MustDo("ACL", "SETUSER", "app", "on", ">hunter2")
@@ -178,4 +178,5 @@ func TestChangesAreLoggedWithTheirClient(t *testing.T) {
 	if log := n.LogTail(1000); strings.Contains(log, "hunter2") || regexp.MustCompile(`[0-9a-f]{64}`).MatchString(log) {
 		t.Errorf("the log has a secret:\n%s", log)
 	}
+	checkClientsOfRemovedNode(t, c.Leader(), leaving)
 }

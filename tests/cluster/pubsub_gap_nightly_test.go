@@ -5,13 +5,15 @@ package cluster
 import (
 	"syscall"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // A follower that catches up from a snapshot has no notifications for the entries that it skips.
 func TestSnapshotDisconnectsSubscribersOfNotifications(t *testing.T) {
 	t.Parallel()
 	const entries = 5000 // more than a leader keeps after a snapshot
-	c := startStable(t, 3, "--notify-keyspace-events", "KEA")
+	c := proc.StartCluster(t, 3, "--notify-keyspace-events", "KEA")
 	leader, follower := c.Leader(), c.Follower()
 	events, news := subscribeRaw(t, follower, "SUBSCRIBE", "__keyevent@0__:del"), subscribeRaw(t, follower, "SUBSCRIBE", "news")
 	follower.Signal(syscall.SIGSTOP)

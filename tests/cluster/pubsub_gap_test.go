@@ -8,7 +8,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/respclient"
@@ -52,32 +51,8 @@ func (s rawSubscriber) wantDisconnect() {
 	}
 }
 
-// A paused follower loses no message of a quiet channel while 100 MB go to a channel that nobody reads.
-func TestBusyChannelAndPausedFollower(t *testing.T) {
-	t.Parallel()
-	const messages = 100
-	c := startStable(t, 3)
-	leader, follower, payload := c.Leader(), c.Follower(), strings.Repeat("x", 1<<20)
-	quiet := subscribeRaw(t, follower, "SUBSCRIBE", "quiet")
-	var commands strings.Builder
-	for i := range messages {
-		commands.WriteString(respclient.Encode("PUBLISH", "busy", payload) + respclient.Encode("PUBLISH", "quiet", fmt.Sprint(i)))
-	}
-	publisher := respclient.Open(t, leader.RESP, proc.Timeout)
-	follower.Signal(syscall.SIGSTOP)
-	resume := time.AfterFunc(time.Second, func() { follower.Signal(syscall.SIGCONT) }) // a pause of 2 s would end the feed
-	defer resume.Stop()
-	_, err := publisher.Do(commands.String())
-	proc.Must(t, err)
-	for i := range messages {
-		quiet.wantPayload(i)
-	}
-}
-
 // A follower that stays paused loses its feed. It then disconnects the subscribers that have missed a message, and no others.
-func TestSubscriberWithAGapIsDisconnected(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3, "--follower-mode", "forward") // so that PUBLISH counts the subscribers of all nodes
+func testSubscriberWithAGapIsDisconnected(t *testing.T, c *proc.Cluster) {
 	leader, follower := c.Leader(), c.Follower()
 	quiet := subscribeRaw(t, follower, "SUBSCRIBE", "quiet")
 	missed := []rawSubscriber{subscribeRaw(t, follower, "SUBSCRIBE", "news"), subscribeRaw(t, follower, "PSUBSCRIBE", "n*")}
@@ -101,9 +76,7 @@ func TestSubscriberWithAGapIsDisconnected(t *testing.T) {
 }
 
 // A script cannot wait for a queue. With a higher output limit, a message of 40 MiB and the next one reach every node.
-func TestOutputLimitRaisesTheQueuesBetweenNodes(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3, "--follower-mode", "forward", "--client-output-buffer-limit", "pubsub 128mb 0 0")
+func testOutputLimitRaisesTheQueuesBetweenNodes(t *testing.T, c *proc.Cluster) {
 	term := func() int64 {
 		status, err := c.Leader().Status()
 		proc.Must(t, err)
@@ -145,9 +118,7 @@ func publishLargeMessage(t *testing.T, c *proc.Cluster, publisher *proc.Node) er
 	return nil
 }
 
-func TestFailoverDisconnectsNoSubscriber(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3)
+func testFailoverDisconnectsNoSubscriber(t *testing.T, c *proc.Cluster) {
 	leader := c.Leader()
 	var subscribers []rawSubscriber
 	for _, n := range c.Nodes {

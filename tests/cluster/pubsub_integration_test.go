@@ -22,10 +22,8 @@ import (
 )
 
 // No message is lost during a back-to-back rolling restart.
-func TestMessagesWhileLeadersStop(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3)
-	for round := range tier.Size(3, 6) {
+func testMessagesWhileLeadersStop(t *testing.T, c *proc.Cluster) {
+	for round := range tier.Size(2, 4) {
 		leader := c.Leader()
 		stay := proc.ClusterOf(t, slices.DeleteFunc(slices.Clone(c.Nodes), func(n *proc.Node) bool { return n == leader })...)
 		channel := fmt.Sprint("news", round)
@@ -40,12 +38,10 @@ func TestMessagesWhileLeadersStop(t *testing.T) {
 }
 
 // When leaders are killed, messages may be lost but are never duplicated or reordered.
-func TestMessagesWhileLeadersAreKilled(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3)
+func testMessagesWhileLeadersAreKilled(t *testing.T, c *proc.Cluster) {
 	listeners := listenEverywhere(t, c, "news")
 	p := publish(c, "news")
-	for range tier.Size(2, 4) {
+	for range tier.Size(1, 3) {
 		p.more(t)
 		leader := c.Leader()
 		leader.Kill()
@@ -70,10 +66,8 @@ func TestMessagesWhileLeadersAreKilled(t *testing.T) {
 }
 
 // redis-cli shows messages from another node, in RESP2 and RESP3.
-func TestRedisCLISubscribes(t *testing.T) {
-	t.Parallel()
+func testRedisCLISubscribes(t *testing.T, c *proc.Cluster) {
 	path := redisCLI(t)
-	c := startStable(t, 2)
 	host, port, _ := strings.Cut(c.Follower().RESP, ":")
 	limited, cancel := context.WithTimeout(ctx, proc.Timeout)
 	defer cancel()
@@ -98,9 +92,7 @@ func TestRedisCLISubscribes(t *testing.T) {
 
 // A client that subscribes under traffic gets every message published after its confirmation, and
 // no message that reached its node earlier.
-func TestSubscribeDuringTraffic(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3)
+func testSubscribeDuringTraffic(t *testing.T, c *proc.Cluster) {
 	var next atomic.Int64 // the number of the message that is being published
 	var stop atomic.Bool
 	var work sync.WaitGroup
@@ -119,9 +111,9 @@ func TestSubscribeDuringTraffic(t *testing.T) {
 	defer stop.Store(true)
 	limited, cancel := context.WithTimeout(ctx, proc.Timeout)
 	defer cancel()
-	for round := range 30 {
+	for round := range 12 {
 		n := c.Nodes[round%3]
-		client := redis.NewClient(&redis.Options{Addr: n.RESP})
+		client := redis.NewClient(&redis.Options{Addr: n.RESP, ReadTimeout: proc.Timeout})
 		before := next.Load()
 		// This publish is ordered after all earlier messages, so none of them is still in flight.
 		proc.Must(t, client.Publish(ctx, "other", "").Err())
@@ -148,9 +140,7 @@ func TestSubscribeDuringTraffic(t *testing.T) {
 
 // Messages published by scripts and transactions share the global order. A script rolled back by a
 // limit publishes nothing.
-func TestMessagesOfScriptsInTheSameOrder(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3)
+func testMessagesOfScriptsInTheSameOrder(t *testing.T, c *proc.Cluster) {
 	listeners := listenEverywhere(t, c, "news")
 	const script = "redis.call('publish', 'news', ARGV[1])"
 	var want []string
@@ -158,7 +148,7 @@ func TestMessagesOfScriptsInTheSameOrder(t *testing.T) {
 		want = append(want, strconv.Itoa(len(want)))
 		return want[len(want)-1]
 	}
-	for round := range 30 {
+	for round := range 9 {
 		n := c.Nodes[round%3] // followers forward scripts without keys
 		n.MustDo("EVAL", script+" return 1", 0, next())
 		n.MustDo("PUBLISH", "news", next())

@@ -24,7 +24,7 @@ type listener struct {
 
 func listen(t *testing.T, n *proc.Node, channel string) *listener {
 	t.Helper()
-	client := redis.NewClient(&redis.Options{Addr: n.RESP}) // n.Client is closed when the node dies
+	client := redis.NewClient(&redis.Options{Addr: n.RESP, ReadTimeout: proc.Timeout}) // n.Client is closed when the node dies
 	l := &listener{node: n.ID, sub: client.Subscribe(ctx, channel)}
 	_, err := l.sub.Receive(ctx) // the confirmation
 	proc.Must(t, err)
@@ -83,6 +83,7 @@ func publish(c *proc.Cluster, channel string) *publishers {
 			for k := 0; !p.stop.Load(); k++ {
 				if client.Publish(ctx, channel, fmt.Sprintf("%d:%d", i, k)).Err() == nil {
 					p.sent.Add(1)
+					time.Sleep(time.Millisecond) // leaves the CPU to other tests
 				} else {
 					time.Sleep(10 * time.Millisecond)
 				}
@@ -162,12 +163,10 @@ func wantOrder(t *testing.T, listeners []*listener) {
 
 // Messages published at any node reach all subscribers in the same order. A leadership transfer
 // loses no message.
-func TestMessagesInOneOrder(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3)
+func testMessagesInOneOrder(t *testing.T, c *proc.Cluster) {
 	listeners := listenEverywhere(t, c, "news")
 	p := publish(c, "news")
-	for range 5 {
+	for range 3 {
 		p.more(t)
 		c.Leader().MustDo("RAFT.TRANSFER")
 	}

@@ -15,7 +15,7 @@ import (
 // A node that stalls for 1.5 s misses no message, even while leadership moves. A busy machine would
 // stretch the stall past the 2 s that nodes wait.
 func TestMessagesOutlastAStall(t *testing.T) {
-	c := proc.StartCluster(t, 5, strict.network())
+	c := proc.StartCluster(t, 5, proc.ShortTimeouts...)
 	var stalled *proc.Node
 	for i, move := range []func(leader, follower *proc.Node) (stalled *proc.Node){
 		func(_, follower *proc.Node) *proc.Node {

@@ -33,8 +33,8 @@ func testServingIsQuiet(t *testing.T, lim limits) {
 	var nodes []*proc.Node
 	for i := range 3 {
 		id := fmt.Sprint("node", i+1)
-		n := proc.NewNode(t, id, lim.network(), "--audit-interval", "1s", "--tls-auth-clients", "no", "--tls-ca-cert-file", filepath.Join(certs, "ca.crt"),
-			"--tls-cert-file", filepath.Join(certs, id+".crt"), "--tls-key-file", filepath.Join(certs, id+".key"))
+		n := proc.NewNode(t, id, lim.flags("--audit-interval", "1s", "--tls-auth-clients", "no", "--tls-ca-cert-file", filepath.Join(certs, "ca.crt"),
+			"--tls-cert-file", filepath.Join(certs, id+".crt"), "--tls-key-file", filepath.Join(certs, id+".key"))...)
 		n.TLS = &tls.Config{InsecureSkipVerify: true}
 		nodes = append(nodes, n)
 	}
@@ -51,7 +51,7 @@ func testServingIsQuiet(t *testing.T, lim limits) {
 		if all := strings.Join(before, ""); strings.Contains(all, "level=WARN") || strings.Contains(all, "level=ERROR") {
 			t.Fatalf("a healthy cluster warns:\n%s", all)
 		}
-		for end := time.Now().Add(1500 * time.Millisecond); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		for end := time.Now().Add(1500 * time.Millisecond); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
 			serve(t, c)
 		}
 		logged = ""

@@ -14,18 +14,12 @@ import (
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/realredis"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // Real clients download RDB files, and real servers load them.
-func TestRDBFile(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3, "--enable-debug-command", "yes")
+func testRDBFile(t *testing.T, c *proc.Cluster) {
 	client := c.Client()
-	proc.Fill(t, client, "key", 3000)
-	for _, line := range []string{"RPUSH l a b", "HSET h f v", "SADD s 1 x", "ZADD z 1.5 m", "XADD x * f v", "SET t v EX 100000"} {
-		proc.Must(t, client.Do(ctx, argsOfRDB(line)...).Err())
-	}
-	c.Leader().MustDo("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('answer', function() return 42 end)")
 	for _, ref := range []*realredis.Reference{realredis.Former, realredis.Followed} {
 		t.Run(ref.Name, func(t *testing.T) {
 			cli := cliOf(t, ref)
@@ -42,7 +36,7 @@ func TestRDBFile(t *testing.T) {
 			}
 
 			acknowledged, stop := keepCounting(t, client)
-			for range 3 {
+			for range tier.Size(1, 3) {
 				before := acknowledged.Load()
 				got := fetch(c.Follower(), "--rdb").MGet(ctx, "{n}a", "{n}b").Val()
 				if n, _ := strconv.ParseInt(fmt.Sprint(got[0]), 10, 64); n < before || got[0] != got[1] {
@@ -88,7 +82,7 @@ func cliOf(t *testing.T, ref *realredis.Reference) string {
 func startFrom(t *testing.T, ref *realredis.Reference, path string) *redis.Client {
 	t.Helper()
 	server := ref.Run(t, "--dir", filepath.Dir(path), "--dbfilename", filepath.Base(path))
-	client := redis.NewClient(&redis.Options{Network: "unix", Addr: server.Socket})
+	client := redis.NewClient(&redis.Options{Network: "unix", Addr: server.Socket, ReadTimeout: proc.Timeout})
 	t.Cleanup(func() { client.Close() })
 	proc.Eventually(t, proc.Timeout, "the end of loading", func() error { return client.DBSize(ctx).Err() })
 	return client

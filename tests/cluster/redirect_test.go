@@ -15,9 +15,7 @@ import (
 // slots holds hash slots computed by Redis's CLUSTER KEYSLOT.
 var slots = map[string]int{"foo": 12182, "bar": 5061, "{user}:1": 5474, "{user}:2": 5474, "": 0}
 
-func TestRedirects(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3)
+func testRedirects(t *testing.T, c *proc.Cluster) {
 	leader, follower := c.Leader(), c.Follower()
 
 	t.Run("plain client gets MOVED with the real slot", func(t *testing.T) {
@@ -66,10 +64,10 @@ func TestRedirects(t *testing.T) {
 		}
 	})
 	for name, client := range map[string]redis.UniversalClient{
-		"cluster client that knows one follower": redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{follower.RESP}}),
-		"universal client with three addresses":  redis.NewUniversalClient(&redis.UniversalOptions{Addrs: c.Addrs()}),
-		"cluster client that reads anywhere":     redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), RouteRandomly: true}),
-		"universal client of the leader alone":   redis.NewUniversalClient(&redis.UniversalOptions{Addrs: []string{leader.RESP}}),
+		"cluster client that knows one follower": redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{follower.RESP}, ReadTimeout: proc.Timeout}),
+		"universal client with three addresses":  redis.NewUniversalClient(&redis.UniversalOptions{Addrs: c.Addrs(), ReadTimeout: proc.Timeout}),
+		"cluster client that reads anywhere":     redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), RouteRandomly: true, ReadTimeout: proc.Timeout}),
+		"universal client of the leader alone":   redis.NewUniversalClient(&redis.UniversalOptions{Addrs: []string{leader.RESP}, ReadTimeout: proc.Timeout}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer client.Close()

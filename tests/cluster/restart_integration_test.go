@@ -11,10 +11,18 @@ import (
 	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
-// All nodes are killed at once, under load, and must come back with all data.
-func TestKillAll(t *testing.T) {
+// Nodes that share one --join list naming all of them form a single cluster. They are killed at once under load, come
+// back with new addresses, and must find each other and have all data.
+func TestKillAllAndChangeAddresses(t *testing.T) {
 	t.Parallel()
-	c := startStable(t, 3)
+	c := proc.ClusterOf(t, nodesOnDisk(t)...)
+	startAll := func() {
+		for _, n := range c.Nodes {
+			n.Start("--join", c.Nodes[0].Raft+","+c.Nodes[1].Raft+","+c.Nodes[2].Raft)
+		}
+		c.WaitVoters(3)
+	}
+	startAll()
 	keys := proc.Fill(t, c.Client(), "before", 500)
 	a := &audit{last: time.Now()}
 	stop := make(chan struct{})
@@ -29,33 +37,13 @@ func TestKillAll(t *testing.T) {
 	}
 	close(stop)
 	for _, n := range c.Nodes {
-		n.Start()
-	}
-	writers.Wait()
-	c.WaitVoters(3)
-	for _, n := range c.Nodes {
-		c.WaitCaughtUp(n)
-	}
-	proc.WantKeys(t, c.Nodes, append(keys, a.acked...))
-}
-
-// All nodes come back at once with new addresses, and find each other by --join.
-func TestRestartAllWithNewAddresses(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3)
-	keys := proc.Fill(t, c.Client(), "k", 100)
-	for _, n := range c.Nodes {
-		n.Kill()
 		n.Raft, n.RESP, n.HTTP = ports.Free(t), ports.Free(t), ports.Free(t)
 	}
-	for _, n := range c.Nodes {
-		n.Flags = []string{stable, "--join", c.Nodes[0].Raft + "," + c.Nodes[1].Raft + "," + c.Nodes[2].Raft}
-		n.Start()
-	}
-	c.WaitVoters(3)
+	startAll()
+	writers.Wait()
 	keys = append(keys, proc.Fill(t, c.Client(), "after", 100)...)
 	for _, n := range c.Nodes {
 		c.WaitCaughtUp(n)
 	}
-	proc.WantKeys(t, c.Nodes, keys)
+	proc.WantKeys(t, c.Nodes, append(keys, a.acked...))
 }

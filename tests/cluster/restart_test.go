@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"os"
-	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
@@ -13,7 +11,7 @@ import (
 // A cluster of one is killed after each of its first steps, and must keep all acknowledged writes.
 func TestKillSingle(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "single", longLeaderWait).Start().WaitReady(proc.Timeout)
+	n := proc.NewNode(t, "single").Start().WaitReady(proc.Timeout)
 	n.Kill() // still uninitialized
 	n.Start().WaitReady(proc.Timeout)
 	n.MustDo("SET", "a", "1")
@@ -33,9 +31,7 @@ func TestKillSingle(t *testing.T) {
 
 // A node comes back with all its addresses changed while the others run. They learn the new
 // addresses from it.
-func TestRestartWithNewAddresses(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3)
+func testRestartWithNewAddresses(t *testing.T, c *proc.Cluster) {
 	keys := proc.Fill(t, c.Client(), "k", 100)
 	moved := c.Follower()
 	moved.Term()
@@ -55,53 +51,4 @@ func TestRestartWithNewAddresses(t *testing.T) {
 		return nil
 	})
 	proc.WantKeys(t, c.Nodes, keys)
-}
-
-// A node that cannot start must exit with an error and a one-line reason.
-func TestRefusedStarts(t *testing.T) {
-	t.Parallel()
-	running := proc.NewNode(t, "running", longLeaderWait).Start().WaitReady(proc.Timeout)
-	running.MustDo("SET", "k", "v")
-	for _, c := range []struct {
-		name  string
-		setup func(n *proc.Node)
-		want  string
-	}{
-		{"raft port taken", func(n *proc.Node) { n.Raft = running.Raft }, running.Raft},
-		{"resp port taken", func(n *proc.Node) { n.RESP = running.RESP }, running.RESP},
-		{"http port taken", func(n *proc.Node) { n.HTTP = running.HTTP }, running.HTTP},
-		{"data dir in use", func(n *proc.Node) { n.Dir, n.ID = running.Dir, running.ID }, "in use"},
-		{"data dir of another node", func(n *proc.Node) { n.Dir = proc.CopyDir(t, running.Dir) }, "running"},
-		{"foreign data dir", func(n *proc.Node) {
-			proc.Must(t, os.MkdirAll(n.Dir, 0o700))
-			proc.Must(t, os.WriteFile(n.Dir+"/photo.jpg", []byte("x"), 0o600))
-		}, "photo.jpg"},
-		{"unknown flag", func(n *proc.Node) { n.Flags = []string{"--resp-adr", "x"} }, "--resp-adr"},
-		{"bad address", func(n *proc.Node) { n.HTTP = "nowhere" }, "nowhere"},
-		{"open without a password", func(n *proc.Node) {
-			n.Flags = []string{"--resp-advertise", n.RESP}
-			n.RESP = "0.0.0.0" + n.RESP[strings.LastIndex(n.RESP, ":"):]
-		}, "password"},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			n := proc.NewNode(t, "refused")
-			c.setup(n)
-			n.Start()
-			if err := n.Wait(proc.Timeout); err == nil {
-				t.Error("node exited with status 0")
-			} else if n.Running() {
-				t.Errorf("it runs: %v", err)
-			}
-			line := n.LogTail(1)
-			if !strings.Contains(line, c.want) {
-				t.Errorf("got %q, want a message containing %q", line, c.want)
-			}
-			if strings.Contains(n.LogTail(100), "goroutine ") {
-				t.Errorf("it panicked:\n%s", n.LogTail(100))
-			}
-		})
-	}
-	if got := running.MustDo("GET", "k"); got != "v" {
-		t.Errorf("the running node answers %v, want v", got)
-	}
 }

@@ -22,7 +22,7 @@ func TestUsersDuringUpgrade(t *testing.T) {
 	old := proc.BuildReleased(t)
 	var nodes []*proc.Node
 	for i := range 3 {
-		n := proc.NewNode(t, fmt.Sprint("node", i+1), stable)
+		n := proc.NewNode(t, fmt.Sprint("node", i+1), "--network", "wan")
 		n.Binary = old
 		nodes = append(nodes, n)
 	}
@@ -38,7 +38,7 @@ func TestUsersDuringUpgrade(t *testing.T) {
 		for _, n := range nodes {
 			for _, user := range users {
 				proc.Eventually(t, proc.Timeout, fmt.Sprintf("%s: %s works on %s", when, user, n.ID), func() error {
-					client := redis.NewClient(&redis.Options{Addr: n.RESP, Username: user, Password: "pw", MaxRetries: -1, DisableIdentity: true})
+					client := redis.NewClient(&redis.Options{Addr: n.RESP, Username: user, Password: "pw", MaxRetries: -1, DisableIdentity: true, ReadTimeout: proc.Timeout})
 					defer client.Close()
 					if err := client.Do(ctx, "ECHO", "x").Err(); err != nil {
 						return err
@@ -81,14 +81,9 @@ func TestUsersDuringUpgrade(t *testing.T) {
 	awaitVersions(t, nodes, newest, newest)
 	nodes[0].MustDo("ACL", "SETUSER", "app", "-monitor", "+script|kill", "(+subscribe)")
 	usersWork("after the upgrade", "app", "new0", "new1", "new2")
+	nodes[0].Term()
+	nodes[0].Start().WaitReady(proc.Timeout)
 	for _, n := range nodes {
-		n.Term()
-	}
-	for _, n := range nodes {
-		n.Start()
-	}
-	for _, n := range nodes {
-		n.WaitReady(proc.Timeout)
 		if list := fmt.Sprint(n.MustDo("ACL", "LIST")); !strings.Contains(list, "-monitor +script|kill (resetchannels -@all +subscribe)") {
 			t.Errorf("%s has lost rules: %s", n.ID, list)
 		}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
-	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // scanEnv is the number of keys, and of members of each collection, in TestScanDuringWrites.
@@ -22,8 +21,8 @@ const scanEnv = "RAFTKV_SCAN_KEYS"
 // that is killed midway and catches up from a snapshot.
 func TestScanDuringWrites(t *testing.T) {
 	t.Parallel()
-	total := proc.EnvInt(t, scanEnv, tier.Size(10_000, 50_000))
-	c := startStable(t, 3)
+	total := proc.EnvInt(t, scanEnv, 30_000)
+	c := proc.StartCluster(t, 3)
 	start := time.Now()
 	fillScanned(t, c.Client(), total)
 	t.Logf("%d keys and three collections of as many members: filled in %.1f s", total, time.Since(start).Seconds())

@@ -28,7 +28,7 @@ func awaitPersistence(t *testing.T, n *proc.Node, line string) {
 
 func TestSaveWritesWhereRedisDoes(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "n1", longLeaderWait, "--disk-reserve", "32mb")
+	n := proc.NewNode(t, "n1", "--disk-reserve", "32mb")
 	proc.SmallDisk(t, n, "size=200000000")
 	n.Start().WaitReady(proc.Timeout).MustDo("SET", "k", "v")
 	where := n.Client().ConfigGet(ctx, "d*").Val()

@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // Clients at all nodes overwrite one document, and each must find its own version at the end of its transaction.
-func TestQueryAtTheEndOfATransaction(t *testing.T) {
-	t.Parallel()
-	c := startStable(t, 3, "--follower-mode", "forward")
+func testQueryAtTheEndOfATransaction(t *testing.T, c *proc.Cluster) {
 	c.Leader().MustDo("FT.CREATE", "idx", "SCHEMA", "writer", "TAG")
 	var wg sync.WaitGroup
 	for w := range 6 {

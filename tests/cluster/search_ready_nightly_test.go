@@ -40,7 +40,7 @@ func hasIndexed(n *proc.Node, docs int) bool {
 func TestHealthChecksWaitForRebuiltIndexes(t *testing.T) {
 	t.Parallel()
 	const docs = 5000
-	c := startStable(t, 3)
+	c := proc.StartCluster(t, 3)
 	leader, follower := c.Leader(), c.Follower()
 	var text strings.Builder
 	for i := range 300 {

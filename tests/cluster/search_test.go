@@ -22,10 +22,8 @@ func wantNearest(t *testing.T, n *proc.Node, x int) {
 	}
 }
 
-func TestSearchAcrossFailoverAndRestart(t *testing.T) {
-	t.Parallel()
+func testSearchAcrossFailoverAndRestart(t *testing.T, c *proc.Cluster) {
 	const docs = 100
-	c := startStable(t, 3)
 	leader, follower := c.Leader(), c.Follower()
 	follower.MustDo("FT.CREATE", "idx", "SCHEMA", "v", "VECTOR", "HNSW", 6, "TYPE", "FLOAT32", "DIM", 1, "DISTANCE_METRIC", "L2")
 	for i := range docs {

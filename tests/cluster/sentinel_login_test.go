@@ -17,7 +17,7 @@ func TestSentinelLogin(t *testing.T) {
 		t.Run(flag, func(t *testing.T) {
 			t.Parallel()
 			addr := ports.Free(t)
-			n := proc.NewNode(t, "node1", longLeaderWait, "--sentinel-addr", addr, "--requirepass", "secret", flag)
+			n := proc.NewNode(t, "node1", "--sentinel-addr", addr, "--requirepass", "secret", flag)
 			n.Password = "secret"
 			n.Start().WaitReady(proc.Timeout)
 			login := func(addr, password string) *redis.Client {

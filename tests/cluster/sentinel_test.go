@@ -18,17 +18,15 @@ import (
 )
 
 // Errors, fields, field order and types match a real Sentinel that monitors the cluster.
-func TestSentinelMatchesRedis(t *testing.T) {
-	t.Parallel()
+func testSentinelMatchesRedis(t *testing.T, c *proc.Cluster) {
 	path, err := exec.LookPath("redis-check-rdb") // the full server binary; argv[0] selects the mode
 	if err != nil {
 		realredis.Must(t, fmt.Errorf("%w: %w", realredis.ErrUnavailable, err))
 	}
-	f := startMultiPortCluster(t, "sentinel")
 	dir, addr := t.TempDir(), ports.Free(t)
-	conf := fmt.Sprintf("bind 127.0.0.1\nport %s\ndir %s\nsentinel monitor mymaster 127.0.0.1 %s 2\n", portOf(addr), dir, portOf(f.Leader().RESP))
-	for i, n := range f.Nodes[1:] {
-		conf += fmt.Sprintf("sentinel known-sentinel mymaster 127.0.0.1 %s %040d\n", portOf(f.at("sentinel", n)), i)
+	conf := fmt.Sprintf("bind 127.0.0.1\nport %s\ndir %s\nsentinel monitor mymaster 127.0.0.1 %s 2\n", portOf(addr), dir, portOf(c.Leader().RESP))
+	for i, n := range c.Nodes[1:] {
+		conf += fmt.Sprintf("sentinel known-sentinel mymaster 127.0.0.1 %s %040d\n", portOf(addrOf("sentinel", n)), i)
 	}
 	file := filepath.Join(dir, "sentinel.conf")
 	proc.Must(t, os.WriteFile(file, []byte(conf), 0o600))
@@ -37,8 +35,8 @@ func TestSentinelMatchesRedis(t *testing.T) {
 	defer real.KillProcess()
 
 	for _, protocol := range []int{2, 3} {
-		theirs := redis.NewClient(&redis.Options{Addr: addr, Protocol: protocol})
-		ours := redis.NewClient(&redis.Options{Addr: f.at("sentinel", f.Nodes[0]), Protocol: protocol})
+		theirs := redis.NewClient(&redis.Options{Addr: addr, Protocol: protocol, ReadTimeout: proc.Timeout})
+		ours := redis.NewClient(&redis.Options{Addr: addrOf("sentinel", c.Nodes[0]), Protocol: protocol, ReadTimeout: proc.Timeout})
 		for _, line := range []string{
 			"SENTINEL MASTERS", "SENTINEL MASTER mymaster", "SENTINEL REPLICAS mymaster", "SENTINEL SLAVES mymaster", "SENTINEL SENTINELS mymaster",
 			"SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "SENTINEL GET-MASTER-ADDR-BY-NAME x", "SENTINEL CKQUORUM mymaster", "ROLE",
@@ -94,7 +92,7 @@ func shape(reply any) any {
 // rules about SENTINEL.
 func TestSentinelWithOlderMember(t *testing.T) {
 	t.Parallel()
-	old, fresh := proc.NewNode(t, "node1", stable), proc.NewNode(t, "node2", stable, "--forward-addr", ports.Free(t))
+	old, fresh := proc.NewNode(t, "node1", "--network", "wan"), proc.NewNode(t, "node2", "--forward-addr", ports.Free(t))
 	old.Binary = proc.BuildReleased(t)
 	proc.StartClusterOf(t, old, fresh)
 	proc.Eventually(t, proc.Timeout, "the older member is no Sentinel", func() error {

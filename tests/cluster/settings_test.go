@@ -16,9 +16,7 @@ func wantSetting(t *testing.T, n *proc.Node, name, want string) {
 }
 
 // A limit set at a follower binds every leader, and outlasts the flag after a restart.
-func TestMaxMemoryBelongsToTheCluster(t *testing.T) {
-	t.Parallel()
-	c := forwarding(t, "--maxmemory", "1gb")
+func testMaxMemoryBelongsToTheCluster(t *testing.T, c *proc.Cluster) {
 	first, follower := c.Leader(), c.Follower()
 	wantSetting(t, follower, "maxmemory", fmt.Sprint(1<<30))
 	first.MustDo("SETRANGE", "large", 2<<20, "x")

@@ -34,7 +34,7 @@ func shakeWrites(t *testing.T, client *redis.Client, lines []string) {
 	t.Helper()
 	_, err := client.Pipelined(ctx, func(p redis.Pipeliner) error {
 		for _, line := range lines {
-			p.Do(ctx, argsOfRDB(line)...)
+			p.Do(ctx, words(line)...)
 		}
 		return nil
 	})
@@ -64,7 +64,7 @@ func shakeScans(t *testing.T, from, to *redis.Client) {
 func TestRedisShakeWritesAndScans(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "node1", exporting...).Start().WaitReady(proc.Timeout)
-	r := &redisReplica{redis.NewClient(&redis.Options{Network: "unix", Addr: realredis.Followed.Run(t).Socket}), t}
+	r := &redisReplica{redis.NewClient(&redis.Options{Network: "unix", Addr: realredis.Followed.Run(t).Socket, ReadTimeout: proc.Timeout}), t}
 	defer r.Close()
 	shakeWrites(t, n.Client(), shakeData)
 	shakeWrites(t, r.Client, shakeData)

@@ -15,7 +15,7 @@ func TestSlowFollowerDisksAreNamed(t *testing.T) {
 	t.Parallel()
 	var nodes []*proc.Node
 	for i := range 3 {
-		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1), stable, "--latency-monitor-threshold", "30", "--follower-mode", "forward")
+		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1), "--latency-monitor-threshold", "30", "--follower-mode", "forward")
 		if n.Binary = proc.BuildFaults(t); i > 0 {
 			n.Env = []string{"RAFTKV_SLOW_DISK=60ms"}
 		}

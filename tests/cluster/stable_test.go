@@ -37,7 +37,7 @@ func TestLeaderStaysUnderFullLoad(t *testing.T) {
 	var nodes []*proc.Node
 	for i := range 3 {
 		dir := inMemory(t) // created first, so that it is removed after the node exits
-		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1))
+		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1), proc.ShortTimeouts...)
 		n.Dir = cmp.Or(dir, n.Dir)
 		nodes = append(nodes, n)
 	}
@@ -93,7 +93,7 @@ func inMemory(t *testing.T) string {
 // If follower writes take longer than the leader's lease, the leader must keep leadership and
 // acknowledge the write.
 func TestLeaderStaysWhileDisksAreSlow(t *testing.T) {
-	nodes := hangingNodes(t)
+	nodes := hangingNodes(t, proc.ShortTimeouts...)
 	c := proc.StartClusterOf(t, nodes...)
 	leader := c.Leader()
 	leader.MustDo("SET", "k", "v")

@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -26,26 +27,19 @@ const (
 // A leader deposed while paused must not serve reads from local state. The followers are paused
 // first, so that heartbeats queue up, and then the leader. The followers resume, answer the
 // heartbeats, elect a new leader and acknowledge a write. Reads are then sent to the old leader,
-// which resumes and finds both the reads and the stale heartbeat responses.
+// which resumes and finds both the reads and the stale heartbeat responses. A learner answers it throughout.
 func TestNoStaleRead(t *testing.T) {
 	t.Parallel()
-	for _, tt := range []struct {
-		name    string
-		learner bool
-	}{{"voters only", false}, {"with a learner", true}} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
-			nodes := staleNodes(t, tt.learner)
-			for _, n := range nodes { // with one CPU, the leader always steps down before it reads
-				n.Env = []string{"GOMAXPROCS=16"}
-			}
-			p := startStaleProbe(t, nodes)
-			for i := range proc.EnvInt(t, staleEnv, 2) {
-				p.pause(t, i)
-			}
-			p.wantNoneStale(t)
-		})
+	nodes := staleNodes(t, true)
+	for _, n := range nodes {
+		n.Flags = slices.Clone(proc.ShortTimeouts) // the probe tolerates further elections
+		n.Env = []string{"GOMAXPROCS=16"}          // with one CPU, the leader always steps down before it reads
 	}
+	p := startStaleProbe(t, nodes)
+	for i := range proc.EnvInt(t, staleEnv, 2) {
+		p.pause(t, i)
+	}
+	p.wantNoneStale(t)
 }
 
 // staleSignals lists what could convince a partitioned leader that it still leads.
@@ -114,7 +108,7 @@ func (p *staleProbe) roles() (leader *proc.Node, others []*proc.Node) {
 func partitionLeader(t *testing.T, nodes []*proc.Node) *staleProbe {
 	t.Helper()
 	for _, n := range nodes {
-		n.Flags = append(n.Flags, "--network", "wan", "--leader-wait", "500ms") // a lease of 1.5 s
+		n.Flags = append(n.Flags, "--leader-wait", "500ms")
 	}
 	board := startSwitchboard(t, nodes)
 	p := startStaleProbe(t, nodes)

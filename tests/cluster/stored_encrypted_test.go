@@ -23,7 +23,7 @@ func TestEncryptedStoredData(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
 	key, backups := filepath.Join(root, "key"), filepath.Join(root, "backups")
-	n := proc.NewNode(t, "node1", longLeaderWait, "--log-store", "segments", "--encryption-key-file", key)
+	n := proc.NewNode(t, "node1", "--log-store", "segments", "--encryption-key-file", key)
 	n.Dir = filepath.Join(root, "node1")
 	if *record != "" {
 		recordEncrypted(t, n, key, backups)

@@ -209,11 +209,15 @@ func TestStoredData(t *testing.T) {
 			number, kind, _ := strings.Cut(name, "-")
 			version, err := strconv.Atoi(number)
 			proc.Must(t, err)
-			n := proc.NewNode(t, "node1", longLeaderWait, "--log-store", kind)
+			n := proc.NewNode(t, "node1", "--log-store", kind)
 			unpack(t, strings.TrimSuffix(file, ".txt")+".tar.gz", n.Dir)
 			want, err := os.ReadFile(file)
 			proc.Must(t, err)
-			for _, when := range []string{"as it was stored", "after a restart"} {
+			starts := []string{"as it was stored", "after a restart"}
+			if kind == "bolt" && version < proc.PreviousVersion { // the rewritten snapshot does not depend on the log store
+				starts = starts[:1]
+			}
+			for _, when := range starts {
 				n.Start().WaitReady(proc.Timeout)
 				if got := transcript(t, n, upTo(version, reads, readsOf)); got != asToday.Replace(string(want)) {
 					t.Errorf("%s:\n%s\nwant\n%s", when, got, want)

@@ -63,7 +63,7 @@ func TestStoredDataWithTiering(t *testing.T) {
 		for mode, flags := range map[string][]string{"with tiering": allCold, "without": {"--data-tiering", "no"}} {
 			t.Run(filepath.Base(file)+" "+mode, func(t *testing.T) {
 				t.Parallel()
-				n := proc.NewNode(t, "node1", longLeaderWait, "--log-store", "segments")
+				n := proc.NewNode(t, "node1", "--log-store", "segments")
 				unpack(t, strings.TrimSuffix(file, ".txt")+".tar.gz", n.Dir)
 				n.Start(flags...).WaitReady(proc.Timeout)
 				if got, want := tieredTranscript(t, n, version), string(readFile(t, file)); got != want {

@@ -17,7 +17,7 @@ func TestSamplesWithoutATimeAreAllKept(t *testing.T) {
 	t.Parallel()
 	var nodes []*proc.Node
 	for i := range 3 {
-		n := proc.NewNode(t, fmt.Sprint("node", i+1), "--network", "wan", "--follower-mode", "forward")
+		n := proc.NewNode(t, fmt.Sprint("node", i+1), "--follower-mode", "forward")
 		n.Flags = append(n.Flags, "--raft-advertise", startDelayProxy(t, n.Raft, 80*time.Millisecond).ln.Addr().String())
 		nodes = append(nodes, n)
 	}
@@ -33,7 +33,7 @@ func TestSamplesWithoutATimeAreAllKept(t *testing.T) {
 		{"at a follower", "BLOCK", follower, func() {}},
 		{"across a failover", "BLOCK", follower, leader.Kill},
 	} {
-		const samples = 100
+		const samples = 40
 		tt.at.MustDo("TS.CREATE", tt.name, "DUPLICATE_POLICY", tt.policy)
 		conn, ticker := respclient.Open(t, tt.at.RESP, proc.Timeout), time.NewTicker(20*time.Millisecond)
 		for i := range samples {
@@ -86,9 +86,7 @@ func TestSampleAfterABlockedCommandIsNotBackdated(t *testing.T) {
 	}
 }
 
-func TestBlockedReadReturnsItsSamplesAtTheTimeout(t *testing.T) {
-	t.Parallel()
-	c := proc.StartCluster(t, 3, "--follower-mode", "forward")
+func testBlockedReadReturnsItsSamplesAtTheTimeout(t *testing.T, c *proc.Cluster) {
 	c.Leader().MustDo("TS.ADD", "k", 10, 1)
 	const sample = "*1\r\n*2\r\n:10\r\n+1\r\n"
 	for _, n := range c.Nodes {

@@ -4,31 +4,39 @@ package cluster
 
 import (
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // These tests run the bodies of other tests with their limits on wall time enforced. They are not
 // parallel, because they need a quiet machine.
 
 // WAITAOF counts the surviving follower within its timeout of 100 ms.
-func TestWaitAOFInTime(t *testing.T) { testBlockedReaderAtFollower(t, strict) }
+func TestWaitAOFInTime(t *testing.T) {
+	strict.testBlockedReaderAtFollower(t, proc.StartCluster(t, 3, strict.flags()...))
+}
 
 // WAIT at a follower counts both replicas within its timeout of 50 ms.
-func TestWaitAtAFollowerInTime(t *testing.T) { testWaitAndHTTPAtAFollower(t, strict) }
+func TestWaitAtAFollowerInTime(t *testing.T) {
+	strict.testWaitAndHTTPAtAFollower(t, forwarding(t, strict.flags()...))
+}
 
 // No cached value is older than maxStaleness.
-func TestCachedValuesAgeLimit(t *testing.T) { testCachedValuesAreFresh(t, strict) }
+func TestCachedValuesAgeLimit(t *testing.T) {
+	strict.testCachedValuesAreFresh(t, proc.StartCluster(t, 3, strict.flags()...))
+}
 
 // One of two processes with the same identity exits within 5 s.
-func TestClonedMemberExitsInTime(t *testing.T) { testClonedMember(t, strict) }
+func TestClonedMemberExitsInTime(t *testing.T) {
+	strict.testClonedMember(t, proc.StartCluster(t, 3, strict.flags()...))
+}
 
 // Leadership leaves a full disk, and writes are refused or resume, within seconds.
 func TestFullDiskInTime(t *testing.T) { testFullDisk(t, strict) }
 
-// Clients get an answer, and a new leader, within 5 s after a disk hangs.
+// Clients get an answer, and a new leader, within 5 s after a disk hangs. A follower whose disk hangs names the next
+// leader within 10 s.
 func TestHungDiskInTime(t *testing.T) { testHungDisk(t, strict) }
-
-// A follower whose disk hangs names the next leader within 10 s.
-func TestHungFollowerLearnsInTime(t *testing.T) { testHungFollowerLearnsOfTheNextLeader(t, strict) }
 
 // Nodes that stall repeatedly elect a leader within 15 s.
 func TestLeaderHangsWhileOthersStutterInTime(t *testing.T) {

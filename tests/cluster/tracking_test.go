@@ -12,11 +12,9 @@ import (
 
 // A tracking client's own invalidations keep Redis's order among its replies on every node, and arrive
 // with them.
-func TestOwnInvalidations(t *testing.T) {
-	t.Parallel()
+func testOwnInvalidations(t *testing.T, c *proc.Cluster) {
 	const invalidate = ">2\r\n$10\r\ninvalidate\r\n"
 	const ok, k = "+OK\r\n", invalidate + "*1\r\n$1\r\nk\r\n"
-	c := proc.StartCluster(t, 3, "--follower-mode", "forward")
 	for _, n := range []*proc.Node{c.Leader(), c.Follower()} {
 		conn, err := net.Dial("tcp", n.RESP)
 		proc.Must(t, err)

@@ -26,13 +26,11 @@ func transact(t *testing.T, n *proc.Node, lines ...string) error {
 	return err
 }
 
-func TestAbortedTransactionHasNoEffect(t *testing.T) {
-	t.Parallel()
-	c := proc.StartCluster(t, 3, "--maxmemory", "64mb", "--follower-mode", "forward")
+func testAbortedTransactionHasNoEffect(t *testing.T, c *proc.Cluster) {
 	leader := c.Leader()
 	leader.MustDo("SETBIT", "day", 64_000_000, 1)
 	leader.MustDo("SET", "src", "v")
-	leader.MustDo("CONFIG", "SET", "notify-keyspace-events", "EA")
+	leader.MustDo("CONFIG", "SET", "maxmemory", "64mb", "notify-keyspace-events", "EA")
 	const greedy = "EVAL_RO return('x'):rep(2^29) 0"
 	leader.MustDo("SCRIPT", "LOAD", strings.Fields(greedy)[1]) // a cached script would run as a read
 	messages := leader.Client().PSubscribe(t.Context(), "*")

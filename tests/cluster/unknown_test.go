@@ -14,18 +14,17 @@ import (
 // A link may deliver a follower's write long after the follower has given up on it.
 func TestDelayedForwardingDoesNotOverwriteLaterWrites(t *testing.T) {
 	t.Parallel()
+	var nodes []*proc.Node
+	for i := range 3 {
+		nodes = append(nodes, proc.NewNode(t, fmt.Sprint("node", i+1), "--follower-mode", "forward"))
+	}
+	board := startSwitchboard(t, nodes)
+	c := proc.StartClusterOf(t, nodes...)
 	for _, tt := range []struct{ name, set, get string }{
 		{"proposal", "SET k", "GET k"},
 		{"command", "CONFIG SET maxmemory", "CONFIG GET maxmemory"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
-			var nodes []*proc.Node
-			for i := range 3 {
-				nodes = append(nodes, proc.NewNode(t, fmt.Sprint("node", i+1), stable, "--follower-mode", "forward"))
-			}
-			board := startSwitchboard(t, nodes)
-			c := proc.StartClusterOf(t, nodes...)
 			follower := c.Follower()
 			retry(t, follower, words(tt.set+" 911111111")...)
 
@@ -52,9 +51,9 @@ func TestDelayedForwardingDoesNotOverwriteLaterWrites(t *testing.T) {
 
 func TestDelayedChangeForHomeDoesNotOverwriteLaterChanges(t *testing.T) {
 	t.Parallel()
-	home := proc.NewNode(t, "node1", longLeaderWait)
+	home := proc.NewNode(t, "node1")
 	board := startSwitchboard(t, []*proc.Node{home})
-	s := proc.ShardedOf(t, proc.StartClusterOf(t, home), longLeaderWait)
+	s := proc.ShardedOf(t, proc.StartClusterOf(t, home))
 	other := s.Add("g2", 1).Nodes[0]
 	s.WaitBalanced()
 	retry(t, other, words("CONFIG SET maxmemory 911111111")...)

@@ -34,6 +34,7 @@ func startWithUnreadLog(t *testing.T, flag ...string) (*proc.Node, *os.File) {
 	defer writer.Close()
 
 	n := proc.NewNode(t, "node1")
+	n.Binary, n.Env = proc.BuildFaults(t), []string{poisonFault}
 	if len(flag) > 0 {
 		n.Flags = append(flag, path)
 	} else {
@@ -90,10 +91,16 @@ func TestUnreadLogStopsNoWrites(t *testing.T) {
 }
 
 func checkUnreadLog(t *testing.T, n *proc.Node, pipe *os.File) {
-	n.MustDo("CONFIG", "SET", "script-max-steps", 100_000_000_000)
-	for turns := 20_000_000; scrapeCounter(t, n, "raftkv_raft_slow_entries_total") == "0"; turns *= 2 {
-		n.MustDo("EVAL", "redis.call('INCR', KEYS[1]) for i = 1, tonumber(ARGV[1]) do end return 1", 1, "runs", turns)
-	}
+	gate := filepath.Join(t.TempDir(), "gate")
+	proc.Must(t, os.WriteFile(gate, nil, 0o600))
+	go n.Do("SET", "poison:stall:"+gate, "v")
+	proc.Eventually(t, proc.Timeout, "a slow entry", func() error {
+		if scrapeCounter(t, n, "raftkv_raft_slow_entries_total") == "0" {
+			return errors.New("none yet")
+		}
+		return nil
+	})
+	proc.Must(t, os.Remove(gate))
 	n.MustDo("SET", "k", "after a slow entry")
 
 	const dropped = "raftkv_log_dropped_lines_total"

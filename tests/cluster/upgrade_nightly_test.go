@@ -3,10 +3,7 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
-	"os/exec"
-	"strings"
 	"sync"
 	"testing"
 
@@ -22,7 +19,7 @@ import (
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	next := proc.BuildNext(t)
-	c := startStable(t, 3)
+	c := proc.StartCluster(t, 3)
 	first, _, err := versions(c.Nodes)
 	proc.Must(t, err)
 	old := first[0]
@@ -117,28 +114,15 @@ func checkCounters(t *testing.T, nodes []*proc.Node, want map[string]int64) {
 // open a member's data directory.
 func checkOldBinary(t *testing.T, c *proc.Cluster, old int64) {
 	t.Helper()
-	ends := func(n *proc.Node, parts ...string) {
-		t.Helper()
-		var status *exec.ExitError
-		if err := n.Wait(proc.Timeout); !errors.As(err, &status) {
-			t.Errorf("%s exited with %v, want nonzero status", n.ID, err)
-		}
-		line := n.LogTail(1)
-		for _, part := range parts {
-			if !strings.Contains(line, part) {
-				t.Errorf("%s: last log line is %q, want %q in it", n.ID, line, part)
-			}
-		}
-	}
-	ends(proc.NewNode(t, "node4", stable, "--join", c.Leader().Raft).Start(), fmt.Sprintf("knows cluster versions up to %d, and the cluster is at %d", old, old+1))
+	wantRefusal(t, proc.NewNode(t, "node4", "--join", c.Leader().Raft).Start(), fmt.Sprintf("knows cluster versions up to %d, and the cluster is at %d", old, old+1))
 	knows := fmt.Sprintf("version %d, but this binary supports up to %d; start this node with the version of raftkv that wrote it", old+1, old)
 	n := c.Follower()
 	next := n.Binary
 	n.Term()
 	n.Binary = ""
-	ends(n.Start(), "data dir", knows)
+	wantRefusal(t, n.Start(), "data dir", knows)
 	n.Binary = proc.BuildReleased(t)
-	ends(n.Start(), "identity.json has format 2", "use the version that wrote it")
+	wantRefusal(t, n.Start(), "identity.json has format 2", "use the version that wrote it")
 	n.Binary = next
 	n.Start().WaitReady(proc.Timeout)
 	n.MustDo("RAFT.SNAPSHOT")

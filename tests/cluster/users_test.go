@@ -22,7 +22,7 @@ import (
 // connections.
 func TestUsers(t *testing.T) {
 	t.Parallel()
-	c := startStable(t, 3)
+	c := proc.StartCluster(t, 3)
 	leader, follower := c.Leader(), c.Follower()
 	follower.MustDo("ACL", "SETUSER", "app", "on", ">pw", "+@all", "-@dangerous", "~app:*", "&*")
 	list := fmt.Sprint(follower.MustDo("ACL", "LIST"))
@@ -35,7 +35,7 @@ func TestUsers(t *testing.T) {
 			return nil
 		})
 	}
-	app := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), Username: "app", Password: "pw"})
+	app := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), Username: "app", Password: "pw", ReadTimeout: proc.Timeout})
 	defer app.Close()
 	if err := app.Set(ctx, "app:1", "v", 0).Err(); err != nil {
 		t.Fatal(err)
@@ -63,7 +63,7 @@ func TestUsers(t *testing.T) {
 		n.Start()
 		// Check the first node alone too. Without a leader, it uses its last known ACL.
 		proc.Eventually(t, proc.Timeout, n.ID+" answers", func() error {
-			anonymous := redis.NewClient(&redis.Options{Addr: n.RESP, Protocol: 2, MaxRetries: -1, DisableIdentity: true})
+			anonymous := redis.NewClient(&redis.Options{Addr: n.RESP, Protocol: 2, MaxRetries: -1, DisableIdentity: true, ReadTimeout: proc.Timeout})
 			defer anonymous.Close()
 			err := anonymous.Do(ctx, "CONFIG", "GET", "port").Err()
 			switch {
@@ -75,7 +75,7 @@ func TestUsers(t *testing.T) {
 			return nil
 		})
 	}
-	admin := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), Password: "sesame"})
+	admin := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), Password: "sesame", ReadTimeout: proc.Timeout})
 	defer admin.Close()
 	proc.Eventually(t, proc.Timeout, "user is restored", func() error { return app.Get(ctx, "app:1").Err() })
 	leader = leaderBy(t, c, "sesame")
@@ -101,7 +101,7 @@ func TestUsers(t *testing.T) {
 	// Open one connection per node. Deleting the user on one node closes them all.
 	var open []*redis.Conn
 	for _, n := range c.Nodes {
-		one := redis.NewClient(&redis.Options{Addr: n.RESP, Username: "app", Password: "pw", MaxRetries: -1})
+		one := redis.NewClient(&redis.Options{Addr: n.RESP, Username: "app", Password: "pw", MaxRetries: -1, ReadTimeout: proc.Timeout})
 		defer one.Close()
 		conn := one.Conn()
 		if err := conn.Ping(ctx).Err(); err != nil {
@@ -133,7 +133,7 @@ func leaderBy(t *testing.T, c *proc.Cluster, password string) (leader *proc.Node
 	t.Helper()
 	proc.Eventually(t, proc.Timeout, "a leader", func() error {
 		for _, n := range c.Nodes {
-			one := redis.NewClient(&redis.Options{Addr: n.RESP, Password: password})
+			one := redis.NewClient(&redis.Options{Addr: n.RESP, Password: password, ReadTimeout: proc.Timeout})
 			role, err := one.Do(ctx, "ROLE").Slice()
 			one.Close()
 			if err == nil && role[0] == "master" {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
 // request sends an HTTP request without following redirects, like curl.
@@ -48,8 +49,8 @@ func expectJSON(t *testing.T, method, url, body string, status int, field, want 
 // unchanged.
 func TestCurlWalkthrough(t *testing.T) {
 	t.Parallel()
-	n1 := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Timeout)
-	n2 := proc.NewNode(t, "node2", stable).Start().WaitReady(proc.Timeout)
+	n1 := proc.NewNode(t, "node1").Start().WaitReady(proc.Timeout)
+	n2 := proc.NewNode(t, "node2").Start().WaitReady(proc.Timeout)
 	expectJSON(t, "POST", "http://"+n1.HTTP+"/join", `{"node_id": "node2", "raft_address": "`+n2.Raft+`"}`, 200, "", "")
 	expectJSON(t, "PUT", "http://"+n1.HTTP+"/key/mykey", `{"value": "myvalue"}`, 200, "", "")
 	expectJSON(t, "GET", "http://"+n1.HTTP+"/key/mykey", "", 200, "value", "myvalue")
@@ -86,5 +87,9 @@ func TestCurlWalkthrough(t *testing.T) {
 	expectJSON(t, "POST", "http://"+n2.HTTP+"/leave", `{"node_id": "node3"}`, 404, "", "")
 	expectJSON(t, "POST", "http://"+n1.HTTP+"/leave", `{"node_id": "node2"}`, 200, "", "")
 	n2.Kill()
+	dead := ports.Free(t) // as a voter, it would cost the single node its quorum
+	if _, err := n1.Do("RAFT.JOIN", "node3", dead); err == nil || !strings.Contains(err.Error(), dead) {
+		t.Errorf("RAFT.JOIN of an unreachable node: %v, want an error that names %s", err, dead)
+	}
 	n1.MustDo("SET", "alone", "again")
 }
