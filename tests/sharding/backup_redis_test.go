@@ -13,9 +13,8 @@ import (
 	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
-func TestRedisLoadsBackupOfAllGroups(t *testing.T) {
-	t.Parallel()
-	s, dir := proc.StartSharded(t, 2, 1), t.TempDir()
+func testRedisLoadsBackupOfAllGroups(t *testing.T, s *proc.Sharded) {
+	dir := t.TempDir()
 	s.Admin("FUNCTION", "LOAD", "REPLACE", sevenLibrary)
 	type read struct {
 		db   int
@@ -25,7 +24,7 @@ func TestRedisLoadsBackupOfAllGroups(t *testing.T) {
 	reads := []read{{0, []any{"FCALL", "seven", 0}, "7"}}
 	for _, db := range []int{0, 3} { // the file selects each database once per group
 		for group, tag := range map[string]string{"home": "{b}", "g2": "{a}"} {
-			c := redis.NewClient(&redis.Options{Addr: s.Groups[group].Leader().RESP, DB: db})
+			c := redis.NewClient(&redis.Options{Addr: s.Groups[group].Leader().RESP, DB: db, ReadTimeout: proc.Timeout})
 			defer c.Close()
 			for _, pair := range [][2][]any{
 				{{"SET", tag + "string", db}, {"GET", tag + "string"}},
@@ -47,7 +46,7 @@ func TestRedisLoadsBackupOfAllGroups(t *testing.T) {
 	server, err := realredis.Former.Start("--dir", dir)
 	proc.Must(t, err)
 	defer server.Stop()
-	client := redis.NewClient(&redis.Options{Network: "unix", Addr: server.Socket})
+	client := redis.NewClient(&redis.Options{Network: "unix", Addr: server.Socket, ReadTimeout: proc.Timeout})
 	defer client.Close()
 	proc.Eventually(t, proc.Timeout, "Redis to load the file", func() error { return client.DBSize(ctx).Err() })
 	conn := client.Conn()

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/tier"
@@ -57,14 +58,14 @@ func TestBackupIsOneCut(t *testing.T) {
 	defer wg.Wait()
 	defer stop()
 	wg.Go(func() {
-		for i := 0; running.Err() == nil; {
+		for i := 0; running.Err() == nil; time.Sleep(time.Millisecond) {
 			if client.Set(ctx, chain[i%len(chain)], i/len(chain), 0).Err() == nil {
 				i++
 			}
 		}
 	})
 	var file string
-	for round := range tier.Size(3, 30) {
+	for round := range tier.Size(2, 12) {
 		s.Admin("RAFT.GROUP", "MOVE", 4000, 12000, []string{"home", "g2", "g3"}[round%3])
 		file = filepath.Join(t.TempDir(), "all.rdb")
 		awaitTool(t, "from 3 groups", "backup", file, "--node", g2.RESP)

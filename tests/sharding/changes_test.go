@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
@@ -42,9 +43,7 @@ func readFeed(t *testing.T, n *proc.Node, query string) (events []feedEvent) {
 }
 
 // The reader runs as far ahead in each feed as the rule allows, which is the worst case for the order.
-func TestFeedsKeepEachKeyInOrderAcrossMoves(t *testing.T) {
-	t.Parallel()
-	s := proc.StartSharded(t, 2, 1)
+func testFeedsKeepEachKeyInOrderAcrossMoves(t *testing.T, s *proc.Sharded) {
 	client, written := s.Client(), map[string]int{}
 	write := func() {
 		for _, key := range []string{"a", "b", "c", "f"} { // slots 15495, 3300, 7365 and 3168
@@ -62,6 +61,7 @@ func TestFeedsKeepEachKeyInOrderAcrossMoves(t *testing.T) {
 		writer.Go(func() {
 			for i := 0; i < 2000 && moving.Err() == nil; i++ { // all changes must fit in the backlog
 				write()
+				time.Sleep(time.Millisecond)
 			}
 		})
 		s.Move(first, last, to)

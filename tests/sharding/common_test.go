@@ -24,10 +24,8 @@ func replyHas(t *testing.T, n *proc.Node, want string, args ...any) {
 	}
 }
 
-func TestCommonState(t *testing.T) {
-	t.Parallel()
+func testCommonState(t *testing.T, s *proc.Sharded) {
 	const library = "#!lua name=lib\nredis.register_function('f', function() return 'called' end)"
-	s := proc.ShardedOf(t, proc.StartCluster(t, 1))
 	s.Admin("CONFIG", "SET", "move-rate", 0)
 	s.Admin("ACL", "SETUSER", "early", "on")
 	home, g2, g3 := s.Home.Leader(), s.Add("g2", 2).Follower(), s.Add("g3", 1).Leader()

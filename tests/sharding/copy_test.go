@@ -15,9 +15,8 @@ import (
 )
 
 // A queue moves while it is in use, and is sent about once. Set QUEUE_MB for other sizes.
-func TestBusyQueueMoves(t *testing.T) {
-	t.Parallel()
-	s, megabytes := proc.StartSharded(t, 2, 1), proc.EnvInt(t, "QUEUE_MB", tier.Size(20, 100))
+func testBusyQueueMoves(t *testing.T, s *proc.Sharded) {
+	megabytes, before := proc.EnvInt(t, "QUEUE_MB", tier.Size(10, 100)), s.WaitBalanced()[1].MovedBytes
 	const job = "%01000d"
 	source, client, slot := s.Home.Leader(), s.Client(), resp.Slot(largeKey)
 	runPages(t, source, megabytes, itemsOfPage("RPUSH", job))
@@ -31,6 +30,7 @@ func TestBusyQueueMoves(t *testing.T) {
 		proc.Must(t, client.LPop(ctx, largeKey).Err())
 	}
 	took, home := time.Since(start), s.WaitBalanced()[1]
+	home.MovedBytes -= before
 	t.Logf("sent %d bytes in %s, with %d jobs and a longest pause of %d µs", home.MovedBytes, took, done, home.MaxPauseMicros)
 	if limit := int64(length+done) * 3000; home.MovedBytes > limit { // a busy machine may need a second attempt
 		t.Errorf("sent %d bytes, want at most %d", home.MovedBytes, limit)

@@ -14,11 +14,8 @@ import (
 )
 
 // To a leader, followers that hang look the same as a partition.
-func TestIsolatedFormerLeaderNamesAnotherMaster(t *testing.T) {
-	t.Parallel()
-	s := proc.StartSharded(t, 1, 1)
-	g2 := s.Add("g2", 3)
-	s.WaitBalanced()
+func testIsolatedFormerLeaderNamesAnotherMaster(t *testing.T, s *proc.Sharded) {
+	g2 := s.Groups["g2"]
 	former := g2.Leader()
 	for _, n := range g2.Nodes {
 		if n != former {
@@ -72,9 +69,9 @@ func TestRoutedWritesFromBeforeAnOutageAreRefused(t *testing.T) {
 	dialPlain(t, n).do("RPUSH bar b", "2")
 }
 
-func TestApplicationStartsWhileAGroupIsDown(t *testing.T) {
-	t.Parallel()
-	s := proc.StartSharded(t, 3, 1)
+func testApplicationStartsWhileAGroupIsDown(t *testing.T, s *proc.Sharded) {
+	s.Admin("CONFIG", "SET", "move-rate", "32mb")
+	s.WaitBalanced()
 	home, g2 := s.Home.Leader(), s.Groups["g2"].Leader()
 	load := func(n *proc.Node, text string) { replyHas(t, n, redis.NewScript(text).Hash(), "SCRIPT", "LOAD", text) }
 	start := func(n *proc.Node) {

@@ -38,7 +38,7 @@ func TestIndexIsSharedAndDroppedWithItsDocuments(t *testing.T) {
 	replyHas(t, g2, "[i]", "FT._LIST")
 
 	home.MustDo("ACL", "SETUSER", "reader", "on", ">secret", "%R~d:*", "+@all")
-	reader := redis.NewClient(&redis.Options{Addr: g2.RESP, Username: "reader", Password: "secret"})
+	reader := redis.NewClient(&redis.Options{Addr: g2.RESP, Username: "reader", Password: "secret", ReadTimeout: proc.Timeout})
 	defer reader.Close()
 	for _, args := range [][]any{{"FT.DROPINDEX", "a", "DD"}, {"FT.CREATE", "all", "SCHEMA", "n", "TAG"}} {
 		if err := reader.Do(ctx, args...).Err(); !strings.HasPrefix(fmt.Sprint(err), "NOPERM") {
@@ -74,9 +74,7 @@ func TestIndexIsSharedAndDroppedWithItsDocuments(t *testing.T) {
 	replyHas(t, g2, "[]", "FT._LIST")
 }
 
-func TestDropOfDocumentsOutlivesItsNode(t *testing.T) {
-	t.Parallel()
-	s := proc.StartSharded(t, 2, 1)
+func testDropOfDocumentsOutlivesItsNode(t *testing.T, s *proc.Sharded) {
 	home, g2 := s.Home.Leader(), s.Groups["g2"].Leader()
 	storeDocuments(t, s.Client(), 1000, "x")
 	home.MustDo("FT.CREATE", "i", "PREFIX", 1, "d:", "SCHEMA", "n", "NUMERIC")

@@ -12,11 +12,9 @@ import (
 )
 
 // A rebalance continues by itself after the leaders on both sides are killed, and no key is lost.
-func TestRebalanceSurvivesFailovers(t *testing.T) {
-	t.Parallel()
-	s := proc.StartSharded(t, 1, 3)
-	keys := proc.Fill(t, s.Client(), "key", 5000)
-	s.Admin("CONFIG", "SET", "move-rate", 5000)
+func testRebalanceSurvivesFailovers(t *testing.T, s *proc.Sharded) {
+	keys := proc.Fill(t, s.Client(), "key", 2000)
+	s.Admin("CONFIG", "SET", "move-rate", 2000)
 	g2 := s.Add("g2", 3)
 	arrived := int64(0)
 	for _, group := range []*proc.Cluster{s.Home, g2} {
@@ -44,14 +42,13 @@ func TestRebalanceSurvivesFailovers(t *testing.T) {
 	})
 }
 
-func TestGroupFailsOverWhileHomeIsDown(t *testing.T) {
-	t.Parallel()
-	s := proc.StartSharded(t, 1, 1)
-	g2 := s.Add("g2", 3)
-	s.WaitBalanced()
+func testGroupFailsOverWhileHomeIsDown(t *testing.T, s *proc.Sharded) {
+	g2 := s.Groups["g2"]
 	const key = "foo" // in slot 12182
 	proc.Eventually(t, proc.Timeout, "a write", func() error { return s.Client().Set(ctx, key, "before", 0).Err() })
-	s.Home.Nodes[0].Kill()
+	for _, n := range s.Home.Nodes {
+		n.Kill()
+	}
 	g2.Leader().Kill()
 	proc.Eventually(t, proc.Timeout, "a new client to write", func() error {
 		return g2.Client().Rename(ctx, key, key).Err() // fails if the key is missing
@@ -61,7 +58,7 @@ func TestGroupFailsOverWhileHomeIsDown(t *testing.T) {
 // Once a command for the home group is refused, those behind it in the pipeline must not overtake its retry.
 func TestHomeCommandsKeepTheirOrder(t *testing.T) {
 	t.Parallel()
-	s := proc.StartSharded(t, 2, 1)
+	s := proc.StartSharded(t, 2, 1, "--leader-wait", "1s")
 	home, g2 := s.Home.Nodes[0], s.Groups["g2"].Nodes[0]
 	home.Kill()
 	awaitReply(t, g2, "CLUSTERDOWN", "SCRIPT", "FLUSH")

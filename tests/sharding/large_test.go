@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
+	"path/filepath"
 	"strconv"
 	"sync"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/tier"
+	"github.com/raftkv/raftkv/tests/support/tmpdir"
 )
 
 const (
@@ -28,37 +30,49 @@ const (
 // largeValue describes the contents of a slot, which are written and read in numbered pages.
 type largeValue struct {
 	name        string
+	fullPages   int // in the nightly tier
 	write, read func(page int) [][]any
 	length      []any
 }
 
 var largeValues = []largeValue{
-	{"string", writeStringPage, rangeOfPage("GETRANGE", pageBytes), []any{"STRLEN", largeKey}},
-	{"hash", itemsOfPage("HSET", "f%d", "v%d"), itemsOfPage("HMGET", "f%d"), []any{"HLEN", largeKey}},
-	{"set", itemsOfPage("SADD", "m%d"), itemsOfPage("SMISMEMBER", "m%d"), []any{"SCARD", largeKey}},
-	{"zset", itemsOfPage("ZADD", "%d.5", "m%d"), rangeOfPage("ZRANGE", pageItems, "WITHSCORES"), []any{"ZCARD", largeKey}},
-	{"list", itemsOfPage("RPUSH", "element%d"), rangeOfPage("LRANGE", pageItems), []any{"LLEN", largeKey}},
-	{"stream", writeStreamPage, readStreamPage, []any{"XPENDING", largeKey, "group"}},
-	{"keys", keysOfPage("MSET", largeKey+"%d", "v%d"), keysOfPage("MGET", largeKey+"%d"), []any{"CLUSTER", "COUNTKEYSINSLOT", resp.Slot(largeKey)}},
+	{"string", 2048, writeStringPage, rangeOfPage("GETRANGE", pageBytes), []any{"STRLEN", largeKey}},
+	{"hash", 512, itemsOfPage("HSET", "f%d", "v%d"), itemsOfPage("HMGET", "f%d"), []any{"HLEN", largeKey}},
+	{"set", 512, itemsOfPage("SADD", "m%d"), itemsOfPage("SMISMEMBER", "m%d"), []any{"SCARD", largeKey}},
+	{"zset", 512, itemsOfPage("ZADD", "%d.5", "m%d"), rangeOfPage("ZRANGE", pageItems, "WITHSCORES"), []any{"ZCARD", largeKey}},
+	{"list", 512, itemsOfPage("RPUSH", "element%d"), rangeOfPage("LRANGE", pageItems), []any{"LLEN", largeKey}},
+	{"stream", 512, writeStreamPage, readStreamPage, []any{"XPENDING", largeKey, "group"}},
+	{"keys", 1024, keysOfPage("MSET", largeKey+"%d", "v%d"), keysOfPage("MGET", largeKey+"%d"), []any{"CLUSTER", "COUNTKEYSINSLOT", resp.Slot(largeKey)}},
 }
 
 // A slot arrives unchanged, and is sent only once, however large it is. The nightly tier moves a string of
-// 512 MiB, collections of two million members, and a million keys. Set PAGES to compare the cost of other sizes.
+// 512 MiB, collections of half a million members, and as many keys. Set PAGES to compare the cost of other sizes.
 func TestLargeSlotsMove(t *testing.T) {
 	t.Parallel()
-	pages := proc.EnvInt(t, "PAGES", tier.Size(40, 2048))
+	dir := t.TempDir()
+	if tier.Size(false, true) {
+		dir = tmpdir.OnDisk(t)
+	}
+	home, g2 := proc.NewNode(t, "node1"), proc.NewNode(t, "node1", "--group", "g2")
+	home.Dir, g2.Dir = filepath.Join(dir, "home"), filepath.Join(dir, "g2")
+	s := proc.ShardedOf(t, proc.StartClusterOf(t, home))
+	s.Groups["g2"] = proc.StartClusterOf(t, g2)
+	s.Admin("RAFT.GROUP", "ADD", "g2", g2.Raft)
+	s.Admin("CONFIG", "SET", "move-rate", "1gb")
 	for _, v := range tier.Sample(6, largeValues) {
 		t.Run(v.name, func(t *testing.T) {
-			s := proc.StartSharded(t, 2, 1)
-			s.Admin("CONFIG", "SET", "move-rate", "1gb")
-			source, target, slot := s.Home.Leader(), s.Groups["g2"].Leader(), resp.Slot(largeKey)
+			pages := proc.EnvInt(t, "PAGES", tier.Size(40, v.fullPages))
+			source, target, slot := home, g2, resp.Slot(largeKey)
+			s.Reset()
+			s.Move(slot, slot, "home")
+			before := s.WaitBalanced()[1].MovedBytes
 			runPages(t, source, pages, v.write)
 			want := v.checksum(t, source, pages)
 
 			stopSource, stopTarget, start := probeNode(t, source, "bar"), probeNode(t, target, "foo"), time.Now()
 			s.Move(slot, slot, "g2")
 			took, groups := time.Since(start), s.WaitBalanced()
-			sent, size := groups[1].MovedBytes, groups[0].Bytes
+			sent, size := groups[1].MovedBytes-before, groups[0].Bytes
 			t.Logf("sent %d MiB in %s; source: %s; target: %s", sent>>20, took.Round(time.Millisecond), stopSource(), stopTarget())
 
 			if got := v.checksum(t, target, pages); got != want {

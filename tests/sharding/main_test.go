@@ -1,5 +1,5 @@
-// Package sharding tests clusters of several groups end to end, with real processes. Its tests run in
-// parallel and must pass on a busy machine.
+//go:build integration
+
 package sharding
 
 import (

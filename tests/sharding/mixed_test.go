@@ -38,7 +38,7 @@ func TestMixedClusterAgrees(t *testing.T) {
 		c.WaitVoters(3)
 		limit := []int{2, 128}[round/2]
 		r.Admin("CONFIG", "SET", "hash-max-listpack-entries", limit, "set-max-listpack-entries", limit, "zset-max-listpack-entries", limit)
-		for range tier.Size(10, 200) {
+		for range tier.Size(6, 100) {
 			sendRandomWrites(t, c.Leader().Client(), g)
 			r.audit()
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
-	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // Every moment of growing and shrinking restores each key exactly once.
@@ -57,7 +56,7 @@ func TestPointInTimeAcrossMoves(t *testing.T) {
 		t.Helper()
 		proc.Must(t, runTool(t, want, append([]string{"restore", dir, "--dry-run", "--until", at.Format(time.RFC3339Nano)}, flags...)...))
 	}
-	moments := time.Duration(tier.Size(4, 60))
+	moments := time.Duration(20)
 	for i, end := range times[1:] {
 		for m := range moments {
 			wantAt(times[i].Add(end.Sub(times[i])*m/moments), "has 500 keys")

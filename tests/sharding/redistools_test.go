@@ -12,10 +12,8 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
-func TestRedisClusterTools(t *testing.T) {
-	t.Parallel()
-	s := proc.StartSharded(t, 1, 2)
-	g2 := s.Add("g2", 1).Nodes[0]
+func testRedisClusterTools(t *testing.T, s *proc.Sharded) {
+	g2 := s.Groups["g2"].Leader()
 	s.Move(100, 100, "g2") // CLUSTER NODES shows a single slot without a dash
 	s.Home.WaitCaughtUp(s.Home.Follower())
 	proc.Fill(t, s.Client(), "k", 20)

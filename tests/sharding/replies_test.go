@@ -11,11 +11,8 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
-func TestEpochsAndOffsetsOfOtherGroups(t *testing.T) {
-	t.Parallel()
-	s := proc.ShardedOf(t, proc.StartCluster(t, 1))
-	g2 := s.Add("g2", 1).Nodes[0]
-	s.WaitBalanced()
+func testEpochsAndOffsetsOfOtherGroups(t *testing.T, s *proc.Sharded) {
+	g2 := s.Groups["g2"].Nodes[0]
 	offset := regexp.MustCompile(`replication-offset[ :][1-9]`)
 	for _, n := range []*proc.Node{s.Home.Nodes[0], g2} {
 		proc.Eventually(t, proc.Timeout, "distinct epochs, and an offset for each node", func() error {

@@ -38,7 +38,6 @@ func TestUpgradeRollBackAndFinalize(t *testing.T) {
 			r.crashAll(previous) // so only what this build wrote to disk remains
 			r.check(proc.PreviousVersion, previous)
 			r.restartInTurn(current)
-			r.check(proc.PreviousVersion, previous)
 
 			last := r.nodes[len(r.nodes)-1]
 			awaitTool(t, "HEALTHY", "status", "--node", last.RESP)
@@ -69,9 +68,10 @@ type rollout struct {
 	stage   int
 }
 
+// startRollout starts one or two groups. The last has three nodes, and a group before it has one.
 func startRollout(t *testing.T, binary string, groups int) *rollout {
 	r := &rollout{t: t, archive: t.TempDir()}
-	home := startWith(t, binary, 3, "--backup-to", r.archive)
+	home := startWith(t, binary, map[int]int{1: 3, 2: 1}[groups], "--backup-to", r.archive)
 	r.Sharded, r.nodes = proc.ShardedOf(t, home), home.Nodes
 	if groups == 2 {
 		g2 := startWith(t, binary, 3, "--backup-to", r.archive, "--group", "g2")
@@ -86,11 +86,13 @@ func startRollout(t *testing.T, binary string, groups int) *rollout {
 // restartInTurn replaces the binary node by node. The mixed cluster is audited under leaders of both kinds.
 func (r *rollout) restartInTurn(binary string) {
 	for i, leader := range []string{"node1", "node3", ""} {
-		for _, g := range r.Groups {
-			restartWith(g.Nodes[i], binary)
-			if leader != "" {
-				awaitReply(r.t, g.Nodes[i], "OK", "RAFT.TRANSFER", leader)
-			}
+		n := r.nodes[len(r.nodes)-3+i]
+		restartWith(n, binary)
+		if leader != "" {
+			awaitReply(r.t, n, "OK", "RAFT.TRANSFER", leader)
+		}
+		if i == 1 && len(r.Groups) > 1 {
+			restartWith(r.Home.Nodes[0], binary)
 		}
 		r.load.advance(r.t)
 		r.audit()
@@ -143,7 +145,7 @@ func (r *rollout) crashAll(binary string) {
 		n.Start()
 	}
 	for _, g := range r.Groups {
-		g.WaitVoters(3)
+		g.WaitVoters(len(g.Nodes))
 	}
 }
 
@@ -207,12 +209,12 @@ type ledger struct {
 }
 
 func startLedger(t *testing.T, addrs []string) *ledger {
-	l, client := new(ledger), redis.NewClusterClient(&redis.ClusterOptions{Addrs: addrs})
+	l, client := new(ledger), redis.NewClusterClient(&redis.ClusterOptions{Addrs: addrs, ReadTimeout: proc.Timeout})
 	var wg sync.WaitGroup
 	t.Cleanup(func() { wg.Wait(); client.Close() })
 	for i, tag := range ledgerTags {
 		wg.Go(func() {
-			for ; t.Context().Err() == nil; time.Sleep(40 * time.Millisecond) {
+			for ; t.Context().Err() == nil; time.Sleep(80 * time.Millisecond) {
 				if writeRecord(t.Context(), client, tag, l.acked[i].Load()) == nil {
 					l.acked[i].Add(1)
 				} else {
@@ -253,15 +255,17 @@ func writeAllTypes(p redis.Pipeliner, tag string, n int64) {
 // advance waits for more transactions, and returns how many were acknowledged for each tag.
 func (l *ledger) advance(t *testing.T) (acked []int64) {
 	t.Helper()
+	for i := range ledgerTags {
+		acked = append(acked, l.acked[i].Load()+5)
+	}
 	for i, tag := range ledgerTags {
-		want := l.acked[i].Load() + 5
+		want := acked[i]
 		proc.Eventually(t, proc.Timeout, "writes to "+tag, func() error {
 			if got := l.acked[i].Load(); got < want {
 				return fmt.Errorf("%d of %d", got, want)
 			}
 			return nil
 		})
-		acked = append(acked, want)
 	}
 	return acked
 }

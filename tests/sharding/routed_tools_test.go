@@ -12,9 +12,7 @@ import (
 )
 
 // The tools and the metrics count each key and each command once, although the main ports route.
-func TestToolsAtRoutingPorts(t *testing.T) {
-	t.Parallel()
-	r := startRouted(t, 2, 1)
+func testToolsAtRoutingPorts(t *testing.T, r *routed) {
 	home, g2 := operator{t, r.Home.Nodes[0]}, operator{t, r.Groups["g2"].Nodes[0]}
 	c := dialPlain(t, home.node)
 	c.do("SET {home}a 1; SET {g2}a 1; SET {g2}b 1; LPUSH {g2}a x; DBSIZE", "OK; OK; OK; WRONGTYPE…; 3")

@@ -8,19 +8,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/respclient"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // A stopped chain is no failure of the node that ran it. The router stays with that follower, which hides a failover.
-func TestStoppedChainKeepsItsNode(t *testing.T) {
-	t.Parallel()
-	r := proc.ShardedOf(t, proc.StartCluster(t, 1, "--follower-mode", "forward"), "--follower-mode", "forward")
-	r.Add("g2", 2)
-	r.Admin("RAFT.GROUP", "MOVE", resp.Slot("g2"), resp.Slot("g2"), "g2")
-	r.WaitBalanced()
+func testStoppedChainKeepsItsNode(t *testing.T, r *proc.Sharded) {
 	conn, leader := respclient.Open(t, r.Home.Nodes[0].RESP, proc.Timeout), r.Groups["g2"].Leader()
 	leader.MustDo("RAFT.NODE", "CONFIG", "SET", "slowlog-log-slower-than", "0")
 	for range 20 {
@@ -32,9 +26,7 @@ func TestStoppedChainKeepsItsNode(t *testing.T) {
 }
 
 // Blocking commands for another group share its commits while they find data, and hold up the pipeline when they do not.
-func TestRoutedChains(t *testing.T) {
-	t.Parallel()
-	r := startRouted(t, 2, 1)
+func testRoutedChains(t *testing.T, r *routed) {
 	router, owner := r.Home.Nodes[0], r.Groups["g2"].Nodes[0]
 	conn := respclient.Open(t, router.RESP, proc.Timeout)
 

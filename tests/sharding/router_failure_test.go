@@ -12,9 +12,7 @@ import (
 
 // A connection that closes without a reply tells a blocked client that it has consumed nothing. The router cannot know
 // that once the other group's node has died.
-func TestRoutedPopHasUnknownOutcome(t *testing.T) {
-	t.Parallel()
-	r := startRouted(t, 2, 1)
+func testRoutedPopHasUnknownOutcome(t *testing.T, r *routed) {
 	owner := r.Groups["g2"].Nodes[0]
 	monitor, c := dialPlain(t, owner), dialPlain(t, r.Home.Nodes[0])
 	monitor.do("MONITOR", "OK")
@@ -23,17 +21,6 @@ func TestRoutedPopHasUnknownOutcome(t *testing.T) {
 	}
 	owner.Kill()
 	c.expect("UNKNOWN…")
-}
-
-// The client will send a refused command again, so no later command for any of its slots may run before it.
-func TestRefusedSplitCommandIsNotOvertaken(t *testing.T) {
-	t.Parallel()
-	r := startRouted(t, 2, 1, "--leader-wait", "1s")
-	r.Admin("CONFIG", "SET", "cross-slot", "split")
-	r.Groups["g2"].Nodes[0].Kill()
-	c := dialPlain(t, r.Home.Nodes[0])
-	c.do("GET {g2}a; SLOWLOG RESET; MSET {g2}a 1 {home}b 1; SET {home}b 2", "CLUSTERDOWN…; OK; CLUSTERDOWN…; CLUSTERDOWN…") // SLOWLOG RESET ends a batch
-	c.do("GET {home}b", "nil")
 }
 
 // A local read must not lose the connection's own write when a stale replica takes over the routed commands.
@@ -68,9 +55,7 @@ func TestRoutedLocalReadsDoNotGoBack(t *testing.T) {
 }
 
 // A restarted node begins with a state from before the cluster was sharded, until it has a leader.
-func TestRouterAwaitsReplay(t *testing.T) {
-	t.Parallel()
-	r := startRouted(t, 2, 2, "--leader-wait", "1m")
+func testRouterAwaitsReplay(t *testing.T, r *routed) {
 	r.Admin("CONFIG", "SET", "cross-slot", "split")
 	r.Admin("MSET", "{home}a", "1", "{g2}a", "2")
 	awaitReply(t, r.Groups["g2"].Nodes[0], "[1 2]", "MGET", "{home}a", "{g2}a")
@@ -87,18 +72,18 @@ func TestRouterAwaitsReplay(t *testing.T) {
 	}
 }
 
-// A node that has not replayed its log must not publish another group's messages in its own group.
-func TestMessagesAwaitReplay(t *testing.T) {
-	t.Parallel()
-	s := proc.StartSharded(t, 2, 2, "--leader-wait", "1m")
+// A node that has not replayed its log must not publish another group's messages in its own group, nor mistake its
+// group for a whole cluster.
+func testMessagesAwaitReplay(t *testing.T, s *proc.Sharded) {
 	sendDuringReplay := func(group, command string) *textConn {
 		first, second := s.Groups[group].Nodes[0], s.Groups[group].Nodes[1]
 		first.Kill()
 		second.Kill()
 		first.Start()
 		awaitReply(t, first, "PONG", "PING")
-		c := dialText(t, first.RESP).send(command)
+		c, loader := dialText(t, first.RESP).send(command), dialText(t, first.RESP).send("SCRIPT LOAD 'return 1'")
 		second.Start()
+		loader.want(scriptSHA("return 1"))
 		return c
 	}
 	subscriber := dialText(t, s.Home.Leader().RESP).send("SUBSCRIBE news").want("subscribe")
@@ -108,9 +93,7 @@ func TestMessagesAwaitReplay(t *testing.T) {
 }
 
 // A feed ends soon after its last subscriber has left. A subscriber that arrives just then must miss nothing.
-func TestRoutedSubscriberWhileTheFeedEnds(t *testing.T) {
-	t.Parallel()
-	r := startRouted(t, 2, 1)
+func testRoutedSubscriberWhileTheFeedEnds(t *testing.T, r *routed) {
 	publisher := dialPlain(t, r.Groups["g2"].Nodes[0])
 	for gap := 200 * time.Millisecond; gap < 400*time.Millisecond; gap += 40 * time.Millisecond {
 		c := dialPlain(t, r.Home.Nodes[0])

@@ -3,7 +3,6 @@
 package sharding
 
 import (
-	"fmt"
 	"os"
 	"strings"
 	"syscall"
@@ -21,10 +20,8 @@ func (c plain) wantDisconnect() {
 }
 
 // A burst of other events in another group costs a routed subscriber nothing.
-func TestRoutedSubscriberDuringBurst(t *testing.T) {
-	t.Parallel()
+func testRoutedSubscriberDuringBurst(t *testing.T, r *routed) {
 	const rounds = 250
-	r := startRouted(t, 2, 1)
 	r.Admin("CONFIG", "SET", "notify-keyspace-events", "KEA")
 	subscriber, writer := dialPlain(t, r.Home.Nodes[0]), r.Groups["g2"].Nodes[0]
 	subscriber.do("SUBSCRIBE __keyspace@0__:{g2}quiet", "[subscribe __keyspace@0__:{g2}quiet 1]")
@@ -42,9 +39,7 @@ func TestRoutedSubscriberDuringBurst(t *testing.T) {
 }
 
 // A subscription inside a transaction starts the feed of another group, and is confirmed only when that feed is live.
-func TestRoutedSubscriberInATransaction(t *testing.T) {
-	t.Parallel()
-	r := startRouted(t, 2, 1)
+func testRoutedSubscriberInATransaction(t *testing.T, r *routed) {
 	subscriber, source := dialPlain(t, r.Home.Nodes[0]), r.Groups["g2"].Nodes[0]
 	r.Admin("CONFIG", "SET", "notify-keyspace-events", "E$")
 	writer := dialPlain(t, source)
@@ -58,42 +53,10 @@ func TestRoutedSubscriberInATransaction(t *testing.T) {
 	subscriber.expect("[message __keyevent@0__:set {g2}k]")
 }
 
-// A router that pauses loses only the shard channel that fills its feed, and disconnects that channel's subscriber.
-func TestBusyShardChannelAndPausedRouter(t *testing.T) {
-	t.Parallel()
-	const messages = 50
-	r := startRouted(t, 2, 1)
-	router, source, payload := r.Home.Nodes[0], r.Groups["g2"].Nodes[0], strings.Repeat("x", 1<<20)
-	router.MustDo("RAFT.NODE", "CONFIG", "SET", "client-output-buffer-limit", "pubsub 1gb 0 0") // the source keeps the default
-	quiet, busy := dialPlain(t, router), dialPlain(t, router)
-	quiet.do("SSUBSCRIBE {g2}quiet", "[ssubscribe {g2}quiet 1]")
-	busy.do("SSUBSCRIBE {g2}busy", "[ssubscribe {g2}busy 1]")
-	router.Signal(syscall.SIGSTOP)
-	resume := time.AfterFunc(2*time.Second, func() { router.Signal(syscall.SIGCONT) }) // a pause of 3 s would end the tunnel
-	for i := range messages {
-		source.MustDo("SPUBLISH", "{g2}busy", payload)
-		source.MustDo("SPUBLISH", "{g2}quiet", i)
-	}
-	resume.Reset(0)
-	for i := range messages {
-		quiet.expect(fmt.Sprintf("[smessage {g2}quiet %d]", i))
-	}
-	for i := range messages { // a slow machine may have resumed the router in time
-		if _, err := busy.Receive(); os.IsTimeout(err) {
-			t.Fatalf("the subscriber got %d of %d messages, and is still connected", i, messages)
-		} else if err != nil {
-			return
-		}
-	}
-}
-
 // A failover in another group disconnects nobody. The loss of the node that relays its events disconnects the subscribers
 // of those events, and no others.
-func TestRoutedSubscriberWhenNodesFail(t *testing.T) {
-	t.Parallel()
-	r := &routed{Sharded: proc.ShardedOf(t, proc.StartCluster(t, 1, "--follower-mode", "forward"), "--follower-mode", "forward")}
-	g2, router := r.Add("g2", 3), r.Home.Nodes[0]
-	r.WaitBalanced()
+func testRoutedSubscriberWhenNodesFail(t *testing.T, r *proc.Sharded) {
+	g2, router := r.Groups["g2"], r.Home.Nodes[0]
 	r.Admin("CONFIG", "SET", "notify-keyspace-events", "E$")
 	events, news := dialPlain(t, router), dialPlain(t, router)
 	events.do("SUBSCRIBE __keyevent@0__:set", "[subscribe __keyevent@0__:set 1]")

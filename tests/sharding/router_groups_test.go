@@ -31,6 +31,7 @@ func TestRouterKeepsOrderThroughMovesAndFailovers(t *testing.T) {
 		wg.Go(func() {
 			counters := newCounters(s.Home.Nodes[0], id)
 			for ; !stop.Load(); pipelines.Add(1) {
+				time.Sleep(10 * time.Millisecond) // leaves the CPU to other tests
 				if err := counters.increment(); err != nil {
 					t.Error(err)
 					return
@@ -106,14 +107,12 @@ func (c *counters) increment() error {
 	return nil
 }
 
-func TestRouterLeavesFollowersThatRefuseSessions(t *testing.T) {
-	t.Parallel()
-	s := proc.StartSharded(t, 1, 1, "--follower-mode", "forward")
-	g2 := s.Add("g2", 3)
-	s.Move(resp.Slot("g2"), resp.Slot("g2"), "g2")
+func testRouterLeavesFollowersThatRefuseSessions(t *testing.T, s *proc.Sharded) {
+	g2 := s.Groups["g2"]
 	for _, n := range g2.Nodes {
 		if n != g2.Leader() {
 			n.MustDo("RAFT.NODE", "CONFIG", "SET", "maxclients", 1) // and so 16 routed sessions
+			defer n.MustDo("RAFT.NODE", "CONFIG", "SET", "maxclients", 1000)
 		}
 	}
 	for i := range 40 {
@@ -126,24 +125,31 @@ func TestRouterWithAGroupDown(t *testing.T) {
 	const wait = 2 * time.Second
 	r := startRouted(t, 2, 1, "--leader-wait", wait.String())
 	c := dialPlain(t, r.Home.Nodes[0])
+	r.Admin("CONFIG", "SET", "cross-slot", "split")
 	c.do("SET {home}a 1; SET {g2}a 1", "OK; OK")
 	r.Groups["g2"].Nodes[0].Kill()
 	c.do("DBSIZE; INCR {home}a; GET {g2}a", "CLUSTERDOWN…; 2; CLUSTERDOWN…")
-	const rounds = 10
-	start := time.Now()
-	for range rounds {
+
+	// The client will send a refused command again, so no later command for any of its slots may run before it.
+	// SLOWLOG RESET ends a batch.
+	c.do("GET {g2}a; SLOWLOG RESET; MSET {g2}a 1 {home}b 1; SET {home}b 2", "CLUSTERDOWN…; OK; CLUSTERDOWN…; CLUSTERDOWN…")
+	c.do("GET {home}b", "nil")
+
+	// Once the outage is known, no command waits for the group. A stall may delay some rounds, but not all.
+	fastest := wait
+	for range 10 {
+		start := time.Now()
 		c.do("GET {g2}a; GET {home}a", "CLUSTERDOWN…; 2")
 		c.do("BLPOP {g2}q 0", "CLUSTERDOWN…")
+		fastest = min(fastest, time.Since(start))
 	}
-	if took := time.Since(start); took > rounds*wait/2 {
-		t.Errorf("%d rounds took %v", rounds, took)
+	if fastest > wait/2 {
+		t.Errorf("the fastest round took %v", fastest)
 	}
 	c.do("FLUSHALL; SET {home}b 1", "…; CLUSTERDOWN…")
 }
 
-func TestRemovedGroupDoesNotRoute(t *testing.T) {
-	t.Parallel()
-	s := proc.StartSharded(t, 2, 1, "--follower-mode", "forward")
+func testRemovedGroupDoesNotRoute(t *testing.T, s *routed) {
 	s.Move(resp.Slot("home"), resp.Slot("home"), "home")
 	removed := s.Groups["g2"].Nodes[0]
 	dialPlain(t, removed).do("SET {home}a 1", "OK") // keeps the tunnel open
@@ -165,9 +171,7 @@ func TestRemovedGroupDoesNotRoute(t *testing.T) {
 	}
 }
 
-func TestRoutedRepliesCountAtTheirGroup(t *testing.T) {
-	t.Parallel()
-	r := startRouted(t, 2, 1)
+func testRoutedRepliesCountAtTheirGroup(t *testing.T, r *routed) {
 	owner, c := r.Groups["g2"].Nodes[0], dialPlain(t, r.Home.Nodes[0])
 	c.do("RPUSH {g2}l "+strings.Repeat("v", 1<<20), "1")
 	c.send(strings.Repeat("LRANGE {g2}l 0 -1; ", 200) + "PING") // and never reads
@@ -184,6 +188,7 @@ func TestRoutedRepliesCountAtTheirGroup(t *testing.T) {
 	awaitInfo("mem_clients_normal", 1<<20)
 	owner.MustDo("RAFT.NODE", "CONFIG", "SET", "maxmemory-clients", "1mb")
 	awaitInfo("evicted_clients", 1)
+	owner.MustDo("RAFT.NODE", "CONFIG", "SET", "maxmemory-clients", 0)
 }
 
 func TestCountFindsWhatNeedsOneGroup(t *testing.T) {
@@ -202,9 +207,7 @@ func TestCountFindsWhatNeedsOneGroup(t *testing.T) {
 	}
 }
 
-func TestRoutedScanDoesNotHoldMoves(t *testing.T) {
-	t.Parallel()
-	r := startRouted(t, 2, 1)
+func testRoutedScanDoesNotHoldMoves(t *testing.T, r *routed) {
 	c := dialPlain(t, r.Home.Nodes[0])
 	c.do("SCAN 0", "…")
 	r.Admin("RAFT.GROUP", "MOVE", resp.Slot("home"), resp.Slot("home"), "g2")

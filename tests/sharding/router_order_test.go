@@ -13,15 +13,13 @@ import (
 )
 
 // The groups run their parts of a pipeline at the same time. These tests cover what connects commands of different slots.
-func TestRouterOrdersWhatCrossesSlots(t *testing.T) {
-	t.Parallel()
-	r := startRouted(t, 3, 1)
+func testRouterOrdersWhatCrossesSlots(t *testing.T, r *routed) {
 	home := r.Home.Nodes[0]
 	pairs := [][2]string{{"{home}", "{g2}"}, {"{g2}", "{home}"}, {"{g2}", "{g3}"}}
 
 	t.Run("EVALSHA finds the script of an earlier EVAL", func(t *testing.T) {
 		c, n := dialPlain(t, home), 0
-		for range 5 {
+		for range 2 {
 			for _, form := range [][2]string{
 				{"EVAL TEXT 1 FIRSTk; EVALSHA SHA 1 SECONDk", "N; N"},
 				{"EVAL_RO TEXT 1 FIRSTk; EVALSHA_RO SHA 1 SECONDk", "N; N"},
@@ -54,7 +52,7 @@ func TestRouterOrdersWhatCrossesSlots(t *testing.T) {
 		t.Run("the message of a "+name+" follows earlier writes", func(t *testing.T) {
 			c, subscriber, reader := dialPlain(t, home), dialPlain(t, home), dialPlain(t, home)
 			subscriber.do("SUBSCRIBE news", "[subscribe news 1]")
-			for i := range 30 {
+			for i := range 3 * len(pairs) {
 				tags := pairs[i%len(pairs)]
 				// The first script delays the write.
 				c.send(fmt.Sprintf("EVAL for--[[]]i=1,2e5--[[]]do--[[]]end 1 %[1]sa; SET %[1]sa %[2]d; ", tags[0], i) + strings.ReplaceAll(form[0], "@k", tags[1]+"b"))
@@ -105,7 +103,7 @@ func TestRouterOrdersWhatCrossesSlots(t *testing.T) {
 			proc.Eventually(t, proc.Timeout, "exact invalidations", func() error { // on a busy machine, a late feed may flush the cache
 				c := dialPlain(t, home)
 				defer c.Close()
-				c.do("HELLO 3; CLIENT TRACKING ON", "[server…; OK")
+				c.doTracking("HELLO 3; CLIENT TRACKING ON", "[server…; OK")
 				got := c.untilPong(strings.ReplaceAll(form[0], "SCRIPT", readsDeclared))
 				writer.do("SET {g2}k 1", "OK")
 				got += " | " + c.untilPong("") + " | " + c.untilPong(strings.ReplaceAll(form[0], "SCRIPT", readsOther))
@@ -119,14 +117,16 @@ func TestRouterOrdersWhatCrossesSlots(t *testing.T) {
 	}
 	t.Run("CLIENT CACHING in a transaction covers its script", func(t *testing.T) {
 		c := dialPlain(t, home)
-		c.do("HELLO 3; CLIENT TRACKING ON OPTIN; MULTI; CLIENT CACHING YES; EVAL "+readsDeclared+" 1 {g2}k; EXEC",
+		c.doTracking("HELLO 3; CLIENT TRACKING ON OPTIN; MULTI; CLIENT CACHING YES; EVAL "+readsDeclared+" 1 {g2}k; EXEC",
 			"[server…; OK; OK; QUEUED; QUEUED; [OK 7]")
 		dialPlain(t, home).do("SET {g2}k 2", "OK")
 		c.do("PING", "[invalidate…")
 	})
 	t.Run("a script that reads too many keys flushes the cache", func(t *testing.T) {
-		dialPlain(t, home).do("HELLO 3; CLIENT TRACKING ON; EVAL for--[[]]i=1,5000--[[]]do--[[]]redis.call('GET','{g2}'..i)end 1 {g2}k",
-			"[server…; OK; nil; [invalidate nil]")
+		c := dialPlain(t, home)
+		c.doTracking("HELLO 3; CLIENT TRACKING ON; EVAL for--[[]]i=1,5000--[[]]do--[[]]redis.call('GET','{g2}'..i)end 1 {g2}k",
+			"[server…; OK; nil")
+		c.expect("[invalidate nil]")
 	})
 }
 

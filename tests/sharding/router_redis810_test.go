@@ -5,9 +5,7 @@ package sharding
 import "testing"
 
 // Only the client's node knows its fieldsets, whichever group has the key.
-func TestRoutedCommandsOfRedis810(t *testing.T) {
-	t.Parallel()
-	r := startRouted(t, 2, 1)
+func testRoutedCommandsOfRedis810(t *testing.T, r *routed) {
 	c, other := dialPlain(t, r.Home.Nodes[0]), dialPlain(t, r.Groups["g2"].Nodes[0])
 	c.do("HIMPORT PREPARE u a b; HIMPORT SET {g2}h u 1 2; HIMPORT SET {home}h u 3 4; HGET {g2}h b; HGET {home}h a", "OK; OK; OK; 2; 3")
 	c.do("MULTI; HIMPORT PREPARE u c; HIMPORT SET {g2}h u 5; EXEC; HGET {g2}h c; HLEN {g2}h", "OK; QUEUED; QUEUED; …; 5; 1")

@@ -40,11 +40,12 @@ func startRouted(t *testing.T, count, size int, flags ...string) *routed {
 // A plain is a raw connection to a routing port.
 type plain struct {
 	*respclient.Conn
-	t *testing.T
+	t           *testing.T
+	skipFlushes bool
 }
 
 func dialPlain(t *testing.T, n *proc.Node) plain {
-	return plain{respclient.Open(t, n.RESP, proc.Timeout), t}
+	return plain{Conn: respclient.Open(t, n.RESP, proc.Timeout), t: t}
 }
 
 // send sends the commands, which are separated by semicolons, as one pipeline.
@@ -61,6 +62,9 @@ func (c plain) next() string {
 	c.t.Helper()
 	v, err := c.Receive()
 	proc.Must(c.t, err)
+	if c.skipFlushes && flat(v) == "[invalidate nil]" {
+		return c.next()
+	}
 	return flat(v)
 }
 
@@ -97,9 +101,7 @@ func flat(v resp.Value) string {
 	return v.Text()
 }
 
-func TestRouter(t *testing.T) {
-	t.Parallel()
-	r := startRouted(t, 3, 1)
+func testRoutedCommands(t *testing.T, r *routed) {
 	home, g2 := r.Home.Nodes[0], r.Groups["g2"].Nodes[0]
 	run := func(name string, test func(t *testing.T, c plain)) {
 		t.Run(name, func(t *testing.T) {
@@ -230,10 +232,10 @@ func TestRouter(t *testing.T) {
 	})
 	run("client-side caching", func(t *testing.T, c plain) {
 		writer := dialPlain(t, g2)
-		c.do("HELLO 3; CLIENT TRACKING ON; GET {g3}a; GET {g2}a", "[server…; OK; nil; nil")
+		c.doTracking("HELLO 3; CLIENT TRACKING ON; GET {g3}a; GET {g2}a", "[server…; OK; nil; nil")
 		writer.do("SET {g3}other 1; SET {g3}a 1", "OK; OK")
 		c.awaitInvalidation("{g3}a")
-		c.do("GET {g2}a; SET {g2}a 1", "nil; OK")
+		c.doTracking("GET {g2}a; SET {g2}a 1", "nil; OK")
 		c.awaitInvalidation("{g2}a")
 	})
 	run("messages", func(t *testing.T, c plain) {
@@ -300,4 +302,12 @@ func (c plain) awaitInvalidation(key string) {
 	if got := c.next(); got != "[invalidate ["+key+"]]" && got != "[invalidate nil]" {
 		c.t.Fatalf("got %s, want an invalidation of %s", got, key)
 	}
+}
+
+// doTracking is like do for a client with tracking. It skips flushes of the cache, which a stall can cause at any time.
+func (c plain) doTracking(commands, replies string) {
+	c.t.Helper()
+	c.send(commands)
+	c.skipFlushes = true
+	c.expect(replies)
 }

@@ -23,11 +23,8 @@ type relayed struct {
 	home, relay *proc.Node
 }
 
-func startRelayed(t *testing.T) *relayed {
-	flags := []string{"--follower-mode", "forward", "--network", "wan"}
-	s := proc.ShardedOf(t, proc.StartCluster(t, 1, flags...), flags...)
-	r := &relayed{t: t, home: s.Home.Nodes[0], g2: s.Add("g2", 3)}
-	s.Move(resp.Slot("g2"), resp.Slot("g2"), "g2")
+func newRelayed(t *testing.T, s *proc.Sharded) *relayed {
+	r := &relayed{t: t, home: s.Home.Nodes[0], g2: s.Groups["g2"]}
 	awaitReply(t, r.g2.Leader(), "OK", "CONFIG", "SET", "slowlog-log-slower-than", "0")
 	return r
 }
@@ -74,9 +71,8 @@ func (r *relayed) untilUnknown(attempt func(plain) bool) {
 }
 
 // A paused node finds routed commands in its socket when it resumes.
-func TestRoutedUnknownDoesNotOverwriteLaterWrites(t *testing.T) {
-	t.Parallel()
-	r := startRelayed(t)
+func testRoutedUnknownDoesNotOverwriteLaterWrites(t *testing.T, s *proc.Sharded) {
+	r := newRelayed(t, s)
 	r.untilUnknown(func(c plain) bool {
 		r.relay.Signal(syscall.SIGSTOP)
 		return setPendingByRESP(r, c)
@@ -85,12 +81,10 @@ func TestRoutedUnknownDoesNotOverwriteLaterWrites(t *testing.T) {
 }
 
 // A node is paused while it forwards a routed write to a leader that never logs it. It resends the write when it resumes.
-func TestRoutedUnknownIsNotForwardedAgain(t *testing.T) {
-	t.Parallel()
+func testRoutedUnknownIsNotForwardedAgain(t *testing.T, s *proc.Sharded) {
 	for name, set := range map[string]func(*relayed, plain) bool{"RESP": setPendingByRESP, "HTTP": setPendingByHTTP} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			r := startRelayed(t)
+			r := newRelayed(t, s)
 			r.untilUnknown(func(c plain) bool {
 				leader, killed := r.g2.Leader(), make(chan struct{})
 				leader.Signal(syscall.SIGSTOP)
@@ -106,6 +100,7 @@ func TestRoutedUnknownIsNotForwardedAgain(t *testing.T) {
 				return unknown
 			})
 			r.overwriteAndResume()
+			r.g2.WaitVoters(3)
 		})
 	}
 }

@@ -52,15 +52,13 @@ func errorsTotal(t *testing.T, n *proc.Node, code string) string {
 
 // A script can return any error after it has written. Its text must not pass for a refusal, and a real refusal of a
 // script must not pass for the script's own error.
-func TestScriptErrorsAreNoRefusals(t *testing.T) {
-	t.Parallel()
+func testScriptErrorsAreNoRefusals(t *testing.T, r *routed) {
 	const (
 		returns = "redis.call('INCR', KEYS[1]) return {err = ARGV[1]}"
 		raises  = "redis.call('INCR', KEYS[1]) error({err = ARGV[1]})"
 		reads   = "return {err = ARGV[1]}"
 		library = "#!lua name=lib\nredis.register_function('fail', function(keys, args) redis.call('INCR', keys[1]) return {err = args[1]} end)"
 	)
-	r := startRouted(t, 2, 2)
 	r.Admin("FUNCTION", "LOAD", "REPLACE", library)
 	// Each node runs the commands for one tag, as the leader or by forwarding them, and routes those for the other.
 	everywhere := func(test func(n *proc.Node, key string)) {

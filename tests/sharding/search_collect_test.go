@@ -8,9 +8,7 @@ import (
 	"testing"
 )
 
-func TestCollectAndAliasesThroughTheRouter(t *testing.T) {
-	t.Parallel()
-	r := startRouted(t, 2, 1)
+func testCollectAndAliasesThroughTheRouter(t *testing.T, r *routed) {
 	c := dialPlain(t, r.Home.Nodes[0])
 	c.do("FT.CREATE i SCHEMA kind TAG n NUMERIC; FT.ALIASADD a i", "OK; OK")
 	for n := range 12 {
@@ -30,9 +28,7 @@ func TestCollectAndAliasesThroughTheRouter(t *testing.T) {
 	}
 }
 
-func TestSearchWindowOverRESP3(t *testing.T) {
-	t.Parallel()
-	r := startRouted(t, 2, 1)
+func testSearchWindowOverRESP3(t *testing.T, r *routed) {
 	c := dialPlain(t, r.Home.Nodes[0])
 	c.do("FT.CREATE i SCHEMA n NUMERIC; HELLO 3", "OK; [server …")
 	for n := range 5 {

@@ -8,11 +8,8 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
-func TestSpellCheckCoversAllGroups(t *testing.T) {
-	t.Parallel()
-	s := proc.StartSharded(t, 1, 1)
-	g2 := s.Add("g2", 1).Leader()
-	s.WaitBalanced()
+func testSpellCheckCoversAllGroups(t *testing.T, s *proc.Sharded) {
+	g2 := s.Groups["g2"].Leader()
 	g2.MustDo("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
 	g2.MustDo("FT.DICTADD", "d", "goat")
 	for key, word := range map[string]string{"a": "boat", "b": "boat", "c": "boat", "d": "coat"} { // b and c are in the lower slots

@@ -10,11 +10,7 @@ import (
 )
 
 // Unlike an index, a suggestion dictionary belongs to the group that has its slot.
-func TestSuggestionsAreOrdinaryKeys(t *testing.T) {
-	t.Parallel()
-	s := proc.StartSharded(t, 1, 1)
-	s.Add("g2", 1)
-	s.WaitBalanced()
+func testSuggestionsAreOrdinaryKeys(t *testing.T, s *proc.Sharded) {
 	client := s.Client()
 	for _, key := range []string{"a", "b"} { // b is in the lower slots
 		owner, err := client.MasterForKey(ctx, key)

@@ -12,9 +12,7 @@ import (
 	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
-func TestRoutedSeries(t *testing.T) {
-	t.Parallel()
-	r := startRouted(t, 2, 1)
+func testRoutedSeries(t *testing.T, r *routed) {
 	router := r.Home.Nodes[0]
 	c := resp2Client(t, router)
 	want := func(want, line string) {
@@ -62,9 +60,8 @@ func TestRoutedSeries(t *testing.T) {
 	proc.Must(t, conn.RoundTrip("AUTH reader any\r\nTS.QUERYLABELS VALUES remote\r\n", "+OK\r\n*1\r\n$1\r\n1\r\n"))
 }
 
-func TestUnblockedRoutedReadReturnsItsSamples(t *testing.T) {
-	t.Parallel()
-	router := startRouted(t, 2, 1).Home.Nodes[0]
+func testUnblockedRoutedReadReturnsItsSamples(t *testing.T, r *routed) {
+	router := r.Home.Nodes[0]
 	c, conn := resp2Client(t, router), respclient.Open(t, router.RESP, proc.Timeout)
 	id, err := conn.Do("CLIENT ID\r\n")
 	proc.Must(t, err)
