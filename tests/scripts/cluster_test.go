@@ -30,9 +30,9 @@ type threeNodes struct {
 	down   *proc.Node // killed node awaiting restart
 }
 
-// startThreeNodes starts a cluster whose leader survives a stall of a second.
+// startThreeNodes starts a cluster  that allows DEBUG.
 func startThreeNodes(t *testing.T, flags ...string) *proc.Cluster {
-	return proc.StartCluster(t, 3, append(flags, "--enable-debug-command", "yes", "--network", "wan")...)
+	return proc.StartCluster(t, 3, append(flags, "--enable-debug-command", "yes")...)
 }
 
 type fault int
@@ -43,10 +43,10 @@ const (
 )
 
 // clusterCorpus returns the scripts to run on a cluster: all in the nightly tier, and otherwise
-// a fifth of them and those that are about several nodes.
-func clusterCorpus(t *testing.T) []*script.Script {
+// one tenth of them and those that are about several nodes. Each value of part selects another tenth.
+func clusterCorpus(t *testing.T, part uint64) []*script.Script {
 	return slices.DeleteFunc(corpus(t), func(s *script.Script) bool {
-		return !s.Has("spread") && !s.Has("cluster") && seedOf(s)%tier.Size[uint64](5, 1) != 0
+		return !s.Has("spread") && !s.Has("cluster") && (seedOf(s)+5*part)%tier.Size[uint64](10, 1) != 0
 	})
 }
 
@@ -196,9 +196,10 @@ func (f *follower) connect() (err error) {
 func TestThreeNodes(t *testing.T) {
 	t.Parallel()
 	c := &threeNodes{cluster: startThreeNodes(t)}
+	t.Run("unplanned leader change", func(t *testing.T) { checkUnplannedLeaderChange(t, c) })
 	c.find()
 	transfers, kills := 0, 0
-	for _, s := range clusterCorpus(t) {
+	for _, s := range clusterCorpus(t, 0) {
 		t.Run(s.Path, func(t *testing.T) {
 			c.plan(s)
 			run(t, c, s)
@@ -242,15 +243,13 @@ func (i *intruder) Do(proto int, args []string) (resp.Value, error) {
 	return i.client.Do(proto, args)
 }
 
-// TestUnplannedLeaderChange checks that a script restarts after an unplanned leader change at any
+// checkUnplannedLeaderChange checks that a script restarts after an unplanned leader change at any
 // point, including inside a transaction and before the first command.
-func TestUnplannedLeaderChange(t *testing.T) {
-	t.Parallel()
+func checkUnplannedLeaderChange(t *testing.T, c *threeNodes) {
 	s, err := script.Parse("unasked.txt", "# What a transaction sees.\n\nINCR k\n(integer) 1\n\nMULTI\nOK\n\nINCR k\nQUEUED\n\nEXEC\n1) (integer) 2\n\nGET k\n\"2\"\n")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &threeNodes{cluster: startThreeNodes(t)}
 	for at := 1; at <= 6; at++ {
 		t.Run(fmt.Sprint("command ", at), func(t *testing.T) {
 			c.find()

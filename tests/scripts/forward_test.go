@@ -35,7 +35,7 @@ func (f *throughFollower) leaderChanged(string) bool { return false }
 func TestThroughFollower(t *testing.T) {
 	t.Parallel()
 	c := &threeNodes{cluster: startThreeNodes(t, "--follower-mode", "forward")}
-	for _, s := range clusterCorpus(t) {
+	for _, s := range clusterCorpus(t, 1) {
 		if s.Has("cluster") {
 			continue
 		}

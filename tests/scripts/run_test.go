@@ -89,7 +89,7 @@ type session struct {
 // replies. TestMachine and TestTimedScripts allow those scripts only one attempt.
 func run(t *testing.T, target target, s *script.Script) {
 	t.Helper()
-	left, deadline := 3, time.Now().Add(30*time.Second)
+	left, deadline := 3, time.Now().Add(proc.Timeout)
 	again := func(reply string) bool {
 		if left > 0 && target.leaderChanged(reply) {
 			left--
@@ -185,7 +185,7 @@ func (x *session) step(st *script.Step) string {
 	}
 	reply := show()
 	if st.Until {
-		_ = proc.Poll(30*time.Second, func() error { // run reports the mismatch
+		_ = proc.Poll(proc.Timeout, func() error { // run reports the mismatch
 			if !st.Matches(reply) {
 				reply = show()
 			}

@@ -62,7 +62,7 @@ func (c *cluster) add(probe string, flags ...string) error {
 	name := fmt.Sprint("node", len(c.nodes)+1)
 	n := &node{Process: proc.Process{Name: name, LogPath: filepath.Join(c.dir, name+".log")}}
 	c.nodes = append(c.nodes, n)
-	cmd, addrs, err := proc.NodeCommand(c.binary, name, filepath.Join(c.dir, name), append([]string{"--follower-mode", "forward"}, flags...)...)
+	cmd, addrs, err := proc.NodeCommand(c.binary, name, filepath.Join(c.dir, name), append([]string{"--follower-mode", "forward", "--network", "wan"}, flags...)...)
 	if err != nil {
 		return err
 	}

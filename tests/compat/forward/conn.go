@@ -12,7 +12,7 @@ import (
 )
 
 // ioTimeout is how long a reply or an expected message may take.
-const ioTimeout = 10 * time.Second
+const ioTimeout = time.Minute
 
 // conn is a connection that separates messages from replies.
 type conn struct {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/support/realredis"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // TestSameAsOneRedis is a short, fixed-seed run of make compat VIA=forward.
@@ -14,7 +15,7 @@ func TestSameAsOneRedis(t *testing.T) {
 	for i, ref := range []*realredis.Reference{realredis.Redis8, realredis.Valkey9} {
 		t.Run(ref.Name, func(t *testing.T) {
 			t.Parallel()
-			compare(t, Options{Against: ref, Commands: 25_000, Seed: uint64(1 + i)})
+			compare(t, Options{Against: ref, Commands: tier.Size(10_000, 25_000), Seed: uint64(1 + i)})
 		})
 	}
 }

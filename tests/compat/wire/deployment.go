@@ -137,7 +137,7 @@ func (d *deployment) startNode(flags []string) (*server, error) {
 		return nil, err
 	}
 	cmd := exec.Command(d.binary, "--node-id", s.Name, "--data-dir", filepath.Join(d.dir, s.Name), "--follower-mode", "forward",
-		"--resp-addr", s.addr, "--raft-addr", s.raft, "--http-addr", http)
+		"--network", "wan", "--resp-addr", s.addr, "--raft-addr", s.raft, "--http-addr", http)
 	cmd.Args, cmd.Env = slices.Concat(cmd.Args, proc.StoreFlags(), d.flags, flags), proc.Environ()
 	if err := s.Launch(cmd); err != nil {
 		return nil, err

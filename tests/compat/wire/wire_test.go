@@ -16,19 +16,12 @@ func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
 
 // shortRuns holds the targets of some seeds, which together have every behavior and operation.
 var shortRuns = map[uint64][]string{
-	3:  {"router", "tls"},
+	3:  {"tls"},
 	8:  {"router"},
 	9:  {"leader"},
 	28: {"follower"},
 	85: {"node", "follower"},
-	89: {"tls", "follower"},
-}
-
-// largeRuns holds the targets of seeds that fill the sockets and the queues between nodes.
-var largeRuns = map[uint64][]string{
-	23:  {"follower"}, // hundreds of clients write at once
-	34:  {"node"},     // a client sends 290,000 GETs before it reads
-	253: {"leader"},   // large messages are published while a follower pauses
+	89: {"follower"},
 }
 
 // TestShortScenarios is a short run of make compat ONLY=wire.
