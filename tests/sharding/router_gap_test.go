@@ -53,21 +53,26 @@ func testRoutedSubscriberInATransaction(t *testing.T, r *routed) {
 	subscriber.expect("[message __keyevent@0__:set {g2}k]")
 }
 
-// A failover in another group disconnects nobody. The loss of the node that relays its events disconnects the subscribers
-// of those events, and no others.
-func testRoutedSubscriberWhenNodesFail(t *testing.T, r *proc.Sharded) {
-	g2, router := r.Groups["g2"], r.Home.Nodes[0]
-	r.Admin("CONFIG", "SET", "notify-keyspace-events", "E$")
+// A failover in another group disconnects nobody, because a follower relays that group's events.
+func testRoutedSubscriberOutlastsAFailover(t *testing.T, s *proc.Sharded) {
+	router := s.Home.Nodes[0]
+	s.Admin("CONFIG", "SET", "notify-keyspace-events", "E$")
+	events := dialPlain(t, router)
+	events.do("SUBSCRIBE __keyevent@0__:set", "[subscribe __keyevent@0__:set 1]")
+	s.Groups["g2"].Leader().Kill()
+	proc.Eventually(t, proc.Timeout, "a write", func() error { return router.Client().Set(t.Context(), "foo", "v", 0).Err() })
+	events.expect("[message __keyevent@0__:set foo]")
+}
+
+// The loss of the node that relays another group's events disconnects the subscribers of those events, and no others.
+func testRoutedSubscriberLosesItsRelay(t *testing.T, s *proc.Sharded) {
+	router := s.Home.Nodes[0]
+	s.Admin("CONFIG", "SET", "notify-keyspace-events", "E$")
 	events, news := dialPlain(t, router), dialPlain(t, router)
 	events.do("SUBSCRIBE __keyevent@0__:set", "[subscribe __keyevent@0__:set 1]")
 	news.do("PSUBSCRIBE news*", "[psubscribe news* 1]")
-	g2.Leader().Kill()
-	proc.Eventually(t, proc.Timeout, "a write", func() error { return router.Client().Set(t.Context(), "foo", "v", 0).Err() })
-	events.expect("[message __keyevent@0__:set foo]")
-	for _, n := range g2.Nodes {
-		if n.Running() {
-			n.Kill()
-		}
+	for _, n := range s.Groups["g2"].Nodes {
+		n.Kill()
 	}
 	events.wantDisconnect()
 	router.MustDo("PUBLISH", "news", "m")

@@ -101,10 +101,11 @@ func TestRouterThroughFollowers(t *testing.T) {
 	s.Add("g2", 3)
 	s.Move(resp.Slot("g2"), resp.Slot("g2"), "g2")
 	proc.RunScenarios(t, s, s.Reset,
-		testStoppedChainKeepsItsNode,
+		testStoppedChainKeepsItsNode, // these two need a router that has not yet fallen back on the leader
+		testRoutedSubscriberOutlastsAFailover,
 		testRoutedUnknownDoesNotOverwriteLaterWrites,
 		testRoutedUnknownIsNotForwardedAgain,
 		testRouterLeavesFollowersThatRefuseSessions,
-		testRoutedSubscriberWhenNodesFail,
+		testRoutedSubscriberLosesItsRelay,
 	)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -102,6 +103,7 @@ func TestSearchWhileSlotsMove(t *testing.T) {
 	checkUntilBalanced := func() {
 		proc.Eventually(t, proc.Timeout, "the moves", func() error {
 			for range 30 {
+				time.Sleep(5 * time.Millisecond) // leaves the CPU to the moves
 				write(rng.IntN(keys))
 				color, want := rng.IntN(colors), []any{nil}
 				for i := range keys {
