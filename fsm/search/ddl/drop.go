@@ -3,6 +3,7 @@ package ddl
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"math"
 	"strconv"
 
@@ -267,7 +268,7 @@ const anyVersion = math.MaxUint64
 
 // findDocuments scans from a cursor until it has spent the given steps, and returns copies of the documents' keys.
 // It skips the keys that were written after the version d.ID. next is 0 if it has reached the end.
-func findDocuments(t *keyspace.Txn, d schema.Drop, cursor uint64, steps int) (keys [][]byte, next uint64) {
+func findDocuments(t *keyspace.Txn, d schema.Drop, cursor uint64, steps int) (keys keyList, next uint64) {
 	count, f, limit := 64, filter.New(d.Definition, t.ClusterVersion), t.Steps+steps
 	readsCold := t.ChargesForCold() && (d.Filter != "" || d.On == schema.JSON)
 	if d.Filter != "" || readsCold { // a single key can take long
@@ -283,7 +284,7 @@ func findDocuments(t *keyspace.Txn, d schema.Drop, cursor uint64, steps int) (ke
 			}
 			if t.WriteVersion(e) <= d.ID && f.Accepts(&t.View, e) {
 				t.Spend(2*command.ChangeSteps + len(e.Key())/2)
-				keys = append(keys, bytes.Clone(e.Key()))
+				keys = append(binary.AppendUvarint(keys, uint64(len(e.Key()))), e.Key()...)
 			}
 		})
 		if cursor == 0 || t.Steps > limit || t.Exhausted() {
@@ -292,8 +293,15 @@ func findDocuments(t *keyspace.Txn, d schema.Drop, cursor uint64, steps int) (ke
 	}
 }
 
-func deleteKeys(t *keyspace.Txn, keys [][]byte) {
-	for _, key := range keys {
-		command.Remove(t, key)
+// A keyList holds keys, each after its length as a uvarint. No reservation covers them, and a slice for each key would
+// triple their memory.
+type keyList []byte
+
+func deleteKeys(t *keyspace.Txn, keys keyList) {
+	for rest := []byte(keys); len(rest) > 0; {
+		size, start := binary.Uvarint(rest)
+		end := start + int(size)
+		command.Remove(t, rest[start:end:end])
+		rest = rest[end:]
 	}
 }
