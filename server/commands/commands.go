@@ -5,6 +5,7 @@ package commands
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/fieldset"
@@ -49,18 +50,39 @@ func allCommands() []command {
 }
 
 // Commands returns all session commands, bound to srv and sh.
-func (srv *Server) Commands(sh *session.Shared) []session.Command { return srv.bind(sh, allCommands()) }
+func (srv *Server) Commands(sh *session.Shared) []session.Command {
+	return srv.bind(sh, resolvedCommands())
+}
+
+// resolvedCommands parses the syntax of allCommands once, instead of for each table of each Server.
+var resolvedCommands = sync.OnceValue(func() []command {
+	all := allCommands()
+	for i := range all {
+		c := &all[i]
+		// An invalid declaration stays unresolved, and spec.NewTable reports it.
+		if len(c.sub) == 0 {
+			_ = c.Resolve()
+		}
+		for j := range c.sub {
+			c.sub[j].Container = c.Name
+			_ = c.sub[j].Resolve()
+		}
+	}
+	return all
+})
 
 func (srv *Server) bind(sh *session.Shared, list []command) []session.Command {
 	bound := make([]session.Command, len(list))
-	for i, c := range list {
+	for i := range list {
+		c := &list[i]
 		bound[i] = session.Command{Command: c.Command, Ordering: c.Ordering, Message: c.message, Revokes: c.revokes, Fieldsets: c.fieldsets, Sub: srv.bind(sh, c.sub)}
-		if c.Group == spec.Cluster && c.run != nil && c.Name != "READONLY" && c.Name != "READWRITE" { // Valkey allows both outside cluster mode
-			c.run = inCluster(c.run)
+		run := c.run
+		if c.Group == spec.Cluster && run != nil && c.Name != "READONLY" && c.Name != "READWRITE" { // Valkey allows both outside cluster mode
+			run = inCluster(run)
 		}
-		if c.run != nil {
+		if run != nil {
 			bound[i].Run = func(s *session.Session, args [][]byte, w *resp.Writer) error {
-				return c.run(caller{s, sh, srv}, args, w)
+				return run(caller{s, sh, srv}, args, w)
 			}
 		}
 		if c.inline != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/users"
+	"slices"
 )
 
 // A Command is a session command: it concerns the connection, the server or the cluster rather than
@@ -106,6 +107,7 @@ func newCommandTable(all []Command, data []spec.Command) *commandTable {
 	for i := range all {
 		c := &all[i]
 		c.DeriveReach()
+		c.Subcommands = slices.Grow(c.Subcommands, len(c.Sub))
 		for j := range c.Sub {
 			c.Sub[j].Container = c.Name
 			c.Sub[j].DeriveReach()

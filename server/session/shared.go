@@ -164,7 +164,7 @@ type Shared struct {
 func (sh *Shared) Declare(list []Command) {
 	data := sh.Machine.Specs()
 	sh.commands = newCommandTable(list, data)
-	var decls []spec.Command
+	decls := make([]spec.Command, 0, len(list))
 	for _, c := range sh.commands.byName.All() {
 		decls = append(decls, c.Command)
 	}

@@ -90,10 +90,13 @@ func (c *Commands) has(decl *spec.Command) bool {
 }
 
 func (c *Commands) add(decl *spec.Command, parent int) int {
-	name := decl.FullName()
+	name, former := decl.FullName(), decl
+	if decl.Recategorized.From != 0 {
+		former = decl.At(0)
+	}
 	c.byName[name] = len(c.list)
 	c.list = append(c.list, commandInfo{
-		name: name, id: decl.ID, categories: decl.ACL(), former: decl.At(0).ACL(), since: decl.Recategorized.From,
+		name: name, id: decl.ID, categories: decl.ACL(), former: former.ACL(), since: decl.Recategorized.From,
 		module: moduleFrom(decl), parent: parent,
 	})
 	return len(c.list) - 1

@@ -4,6 +4,7 @@ package catalog
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -29,18 +30,23 @@ type Commands struct {
 // New returns the index of the given session and data commands.
 func New(sessionCommands, dataCommands []spec.Command) *Commands {
 	self := func(c *spec.Command) *spec.Command { return c }
-	list := slices.Clone(dataCommands)
-	for i := range list { // copy the subcommands: NewTable modifies them, and all state machines share the originals
+	decls := make(map[string]*spec.Command, len(sessionCommands)+len(dataCommands))
+	for i := range dataCommands {
+		decls[dataCommands[i].Name] = &dataCommands[i]
+	}
+	for i := range sessionCommands {
+		cmd := &sessionCommands[i]
+		if data := decls[cmd.Name]; data != nil {
+			cmd = new(merge(*cmd, data))
+		}
+		decls[cmd.Name] = cmd
+	}
+	list := make([]spec.Command, len(decls))
+	for i, name := range slices.Sorted(maps.Keys(decls)) {
+		list[i] = *decls[name]
+		// NewTable modifies the subcommands, and all state machines share the originals.
 		list[i].Subcommands = slices.Clone(list[i].Subcommands)
 	}
-	for _, cmd := range sessionCommands {
-		if i := slices.IndexFunc(list, func(c spec.Command) bool { return c.Name == cmd.Name }); i >= 0 {
-			list[i] = merge(cmd, &list[i])
-		} else {
-			list = append(list, cmd)
-		}
-	}
-	slices.SortFunc(list, compareNames)
 	c := &Commands{byName: spec.NewTable(list, self), subs: make(map[string]*spec.Table[spec.Command])}
 	c.All = c.byName.All()
 	for i := range c.All {
