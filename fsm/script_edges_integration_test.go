@@ -23,7 +23,7 @@ func TestSelfReferencingTables(t *testing.T) {
 		r.index++
 		eval := entry.Command{Args: [][]byte{[]byte("EVAL"), []byte("redis.call('set', 'k', 1) " + text), []byte("0")}}
 		batch := &entry.Batch{Version: feature.Newest, Now: r.now, Proposals: []entry.Proposal{{Commands: []entry.Command{eval}}}}
-		if took := cputime.Of(func() { r.m.Apply(Position{Index: r.index, Term: 1}, batch, nil) }); took > time.Minute {
+		if took := cputime.Of(func() { r.m.Apply(Position{Index: r.index, Term: 1}, batch, nil) }); took > cputime.Scale(time.Minute) {
 			t.Fatalf("%s: took %v of CPU time", text, took)
 		}
 		r.want(text, r.do("EXISTS k"), ":0")

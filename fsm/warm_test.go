@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/tests/support/cputime"
 )
 
 // newPagedRig returns a rig whose values have small pages.
@@ -56,9 +57,8 @@ func TestWarmingAnEntryTakesBoundedTime(t *testing.T) {
 		"repeated key":     writes("XREADGROUP GROUP g c STREAMS" + strings.Repeat(" s", n) + strings.Repeat(" 0", n)),
 		"repeated command": slices.Repeat(writes("XREADGROUP GROUP g c STREAMS s 0"), n),
 	} {
-		began := time.Now()
-		r.m.warmEntry([]entry.Proposal{{Commands: commands}}).Release()
-		if took := time.Since(began); took > 5*time.Second {
+		took := cputime.Of(func() { r.m.warmEntry([]entry.Proposal{{Commands: commands}}).Release() })
+		if took > cputime.Scale(3*time.Second) {
 			t.Errorf("%s: warming took %v", name, took)
 		}
 	}

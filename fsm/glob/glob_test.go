@@ -71,7 +71,7 @@ func TestNoExponentialPattern(t *testing.T) {
 			t.Error("matched")
 		}
 	})
-	if used > 10*time.Second {
+	if used > cputime.Scale(10*time.Second) {
 		t.Errorf("used %v of CPU time", used)
 	}
 }

@@ -1,7 +1,6 @@
 package keyspace
 
 import (
-	"math"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -54,11 +53,7 @@ func keepingState(n int) *shard.State {
 func TestSlotMaskIsLinearInKeptCopies(t *testing.T) {
 	cost := func(n int) time.Duration {
 		state := keepingState(n)
-		best := time.Duration(math.MaxInt64)
-		for range 10 {
-			best = min(best, cputime.Of(func() { newSlotMask(state) }))
-		}
-		return best
+		return cputime.Best(10, func() { newSlotMask(state) })
 	}
 	if small, large := cost(200), cost(2000); large > 30*small+time.Millisecond {
 		t.Errorf("takes %v, and %v with ten times the copies", small, large)
@@ -78,16 +73,13 @@ func TestCountsIgnoreKeptCopies(t *testing.T) {
 	} {
 		cost := func(n int) time.Duration {
 			s.AssignSlots(keepingState(n))
-			best := time.Duration(math.MaxInt64)
-			for range 5 {
-				best = min(best, cputime.Of(func() {
-					for range calls {
-						s.Txn(0, 1, 0).SetString([]byte("visible"), nil, 0)
-						s.Txn(0, 1, 0).Delete([]byte("visible"))
-						call(s.View(0, Instant{1, 1}))
-					}
-				}))
-			}
+			best := cputime.Best(5, func() {
+				for range calls {
+					s.Txn(0, 1, 0).SetString([]byte("visible"), nil, 0)
+					s.Txn(0, 1, 0).Delete([]byte("visible"))
+					call(s.View(0, Instant{1, 1}))
+				}
+			})
 			t.Logf("%s: %v with %d copies", name, best/calls, n)
 			return best
 		}

@@ -74,7 +74,7 @@ func FuzzScript(f *testing.F) {
 			return
 		}
 		var first string
-		if took := cputime.Of(func() { first = outcome(used, p) }); took > 5*time.Second {
+		if took := cputime.Of(func() { first = outcome(used, p) }); took > cputime.Scale(5*time.Second) {
 			t.Errorf("took %s of CPU time", took)
 		}
 		if used.Changed() {

@@ -31,7 +31,7 @@ func FuzzPattern(f *testing.F) {
 			took := cputime.Of(func() {
 				results, err = lua.Invoke(state.Meter, library.GetString(name).Function(), lua.StringOf(text), lua.StringOf(pattern), lua.StringOf(replacement))
 			})
-			if took > 2*time.Second {
+			if took > cputime.Scale(2*time.Second) {
 				t.Errorf("%s took %s of CPU time", name, took)
 			}
 			if err == nil && len(results) == 0 {

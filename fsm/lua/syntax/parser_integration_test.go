@@ -24,7 +24,7 @@ func TestLargeSources(t *testing.T) {
 			message(source)
 			message(source[len(locals)+3:])
 		})
-		if took > 3*time.Second {
+		if took > cputime.Scale(3*time.Second) {
 			t.Errorf("%q: %v of CPU time", part, took)
 		}
 	}

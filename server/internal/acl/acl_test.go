@@ -478,7 +478,7 @@ func TestRulesAreReadFast(t *testing.T) {
 			t.Errorf("%d rules, read again %d, %v", len(u.Rules()), len(again.Rules()), err)
 		}
 	})
-	if took > 10*time.Second {
+	if took > cputime.Scale(10*time.Second) {
 		t.Errorf("it took %v of CPU time", took)
 	}
 }

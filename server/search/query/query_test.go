@@ -172,7 +172,7 @@ func TestLargeQueries(t *testing.T) {
 		{"pattern", "%$big%", "FUZZY query string is too long"},
 	} {
 		var err error
-		if used := cputime.Of(func() { _, err = Parse(tt.source, def, opts) }); used > 3*time.Second {
+		if used := cputime.Of(func() { _, err = Parse(tt.source, def, opts) }); used > cputime.Scale(3*time.Second) {
 			t.Errorf("%s: took %v", tt.name, used)
 		}
 		if (err == nil) != (tt.want == "") || err != nil && !strings.HasPrefix(err.Error(), tt.want) {

@@ -3,6 +3,9 @@
 package cputime
 
 import (
+	"math/rand/v2"
+	"slices"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -14,6 +17,25 @@ func Of(f func()) time.Duration {
 	f()
 	return used() - before
 }
+
+// Best returns the shortest CPU time of n runs of f. Noise, such as a garbage collection, only adds time.
+func Best(n int, f func()) time.Duration {
+	best := Of(f)
+	for range n - 1 {
+		best = min(best, Of(f))
+	}
+	return best
+}
+
+// Scale converts a limit on CPU time from a fast machine to this one, by timing a fixed computation. Use it where no
+// second size can serve for comparison.
+func Scale(limit time.Duration) time.Duration { return time.Duration(float64(limit) * slowdown()) }
+
+var slowdown = sync.OnceValue(func() float64 {
+	const onFastMachine = time.Millisecond
+	took := Best(3, func() { slices.Sort(rand.New(rand.NewPCG(1, 1)).Perm(16_000)) })
+	return max(1, float64(took)/float64(onFastMachine))
+})
 
 func used() time.Duration {
 	var usage syscall.Rusage

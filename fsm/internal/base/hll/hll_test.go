@@ -195,15 +195,11 @@ func TestUnionSkipsSingleRegisters(t *testing.T) {
 
 // minCPU returns the CPU time of the fastest of several rounds of calls.
 func minCPU(f func()) time.Duration {
-	best := time.Hour
-	for range 5 {
-		best = min(best, cputime.Of(func() {
-			for range 200 {
-				f()
-			}
-		}))
-	}
-	return best
+	return cputime.Best(5, func() {
+		for range 200 {
+			f()
+		}
+	})
 }
 
 func TestSelfTest(t *testing.T) {
