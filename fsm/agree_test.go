@@ -408,6 +408,9 @@ func (g *generator) command() entry.Command {
 	return g.call(c)
 }
 
+// syntaxes caches the arguments of commands by ID. Only one goroutine at a time generates commands.
+var syntaxes = map[uint32][]spec.Argument{}
+
 // call generates a call of c.
 func (g *generator) call(c *spec.Command) entry.Command {
 	g.group, g.byRank = c.Group, g.IntN(2) == 0
@@ -419,7 +422,10 @@ func (g *generator) call(c *spec.Command) entry.Command {
 		args = append(args, []byte(c.Container))
 	}
 	args = append(args, []byte(c.Name))
-	args = g.arguments(args, c.Arguments())
+	if syntaxes[c.ID] == nil {
+		syntaxes[c.ID] = c.Arguments()
+	}
+	args = g.arguments(args, syntaxes[c.ID])
 	if c.Container == "FUNCTION" || strings.HasPrefix(c.Name, "FCALL") {
 		g.function(c, args)
 	} else if c.Group == spec.Scripting && len(c.Syntax) > 0 && c.Name != "FLUSH" && c.Name != "DEBUG" {

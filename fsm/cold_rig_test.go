@@ -4,8 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"runtime/debug"
+	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -72,13 +73,25 @@ func (f *memoryFiles) Append(values [][]byte, refs []ColdRef) error {
 func (f *memoryFiles) Read(ref ColdRef) ([]byte, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.watchApply && bytes.Contains(debug.Stack(), []byte("(*Machine).Apply")) {
+	if f.watchApply && calledBy("(*Machine).Apply") {
 		f.readsInApply++
 	}
 	if f.reads++; f.data[ref.File] == nil {
 		return nil, fmt.Errorf("file %d was removed", ref.File)
 	}
 	return bytes.Clone(f.data[ref.File][ref.Offset:][:ref.Len]), nil
+}
+
+// calledBy reports whether the name of a function on the stack contains name.
+func calledBy(name string) bool {
+	var pcs [128]uintptr
+	for frames, more := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])]), true; more; {
+		var frame runtime.Frame
+		if frame, more = frames.Next(); strings.Contains(frame.Function, name) {
+			return true
+		}
+	}
+	return false
 }
 
 func (f *memoryFiles) NewScanner() func(ColdRef) ([]byte, error) { return f.Read }

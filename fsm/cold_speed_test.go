@@ -65,7 +65,11 @@ func warmed(r *rig, store *memoryStore, p entry.Proposal) (replies string, befor
 	first := store.readCount()
 	defer r.m.Warm(slices.Values([]*entry.Proposal{&p})).Release()
 	before, store.watchApply, store.readsInApply = store.readCount()-first, true, 0
-	return r.apply(p)[0], before, store.readsInApply
+	replies = r.apply(p)[0]
+	store.mu.Lock() // pages may still be prefetched
+	defer store.mu.Unlock()
+	store.watchApply = false
+	return replies, before, store.readsInApply
 }
 
 func TestSearchesOfLongValuesPrecedeApply(t *testing.T) {

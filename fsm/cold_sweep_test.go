@@ -3,8 +3,6 @@
 package fsm
 
 import (
-	"bytes"
-	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,7 +20,7 @@ type countedFiles struct {
 }
 
 func (f countedFiles) Read(ref ColdRef) ([]byte, error) {
-	if !bytes.Contains(debug.Stack(), []byte("Prefetch")) {
+	if !calledBy("Prefetch") {
 		f.read.Add(int64(ref.Len))
 	}
 	return f.ColdFiles.Read(ref)

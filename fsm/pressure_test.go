@@ -50,12 +50,13 @@ func TestLongWorkAbandonsSnapshots(t *testing.T) {
 
 // A snapshot may hold deleted values, for which the limit of a logged command does not allow.
 func TestLargeResultAbandonsSnapshots(t *testing.T) {
-	for _, line := range []string{
-		"SORT set ALPHA STORE out", "SUNIONSTORE out set", "EVAL return#('x'):rep(1e7) 0", "SETRANGE out 9000000 x", "LPOP list 200",
-	} {
-		for free, want := range map[int64]error{0: ErrAbandoned, 1 << 30: nil} {
-			r := withLargeValues(newRig(t))
-			r.m.SetHeap(&fixedHeap{free: free})
+	for free, want := range map[int64]error{0: ErrAbandoned, 1 << 30: nil} {
+		r := withLargeValues(newRig(t))
+		r.m.SetHeap(&fixedHeap{free: free})
+		for _, line := range []string{
+			"SORT set ALPHA STORE out", "SUNIONSTORE out set", "EVAL return#('x'):rep(1e7) 0", "SETRANGE out 9000000 x", "LPOP list 200",
+		} {
+			r.do("DEL out")
 			s := r.m.Snapshot()
 			if got, _ := r.within(r.withRoom(1<<30), pipelineOf(line)); strings.HasPrefix(got[0], "-") {
 				t.Errorf("%s: got %.100q", line, got[0])

@@ -157,21 +157,32 @@ func (p *priceRig) must(db int, calls ...[]string) {
 func commandsOf(calls [][]string) []entry.Command {
 	cmds := make([]entry.Command, len(calls))
 	for i, call := range calls {
-		for _, word := range call {
-			cmds[i].Args = append(cmds[i].Args, []byte(word))
+		cmds[i].Args = make([][]byte, len(call))
+		for j, word := range call {
+			cmds[i].Args[j] = []byte(word)
 		}
 	}
 	return cmds
 }
 
 // reset restores database 0.
-func (p *priceRig) reset() {
+func (p *priceRig) reset() { p.resetFor("") }
+
+// resetFor is like reset, but if the case names some of priceKeys, it restores only those.
+func (p *priceRig) resetFor(line string) {
+	words := strings.Fields(line)
+	keys := slices.DeleteFunc(slices.Clone(priceKeys), func(key string) bool {
+		return !slices.ContainsFunc(words, func(word string) bool { return strings.HasSuffix(word, key) })
+	})
 	if p.doIn(1, "DBSIZE") == ":0" { // after FLUSHALL
 		p.fill()
 	}
+	if filled, _ := p.read(p.now, "EXISTS string"); len(keys) == 0 || filled != ":1" {
+		keys = priceKeys
+	}
 	p.must(0, append([]string{"DEL", "k", p.expand("$value")[0]}, p.expand("$keys")...))
 	var calls [][]string
-	for _, key := range priceKeys {
+	for _, key := range keys {
 		calls = append(calls, []string{"COPY", key, key, "DB", "0", "REPLACE"})
 	}
 	p.must(1, calls...)

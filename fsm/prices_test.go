@@ -83,8 +83,8 @@ func comparePrices(t *testing.T, file string, version uint64, cold bool) {
 	small := newPriceRig(t, priceData{name: "small", members: 20, cold: cold}, version)
 	wide := newPriceRig(t, priceData{name: "wide", members: 6, width: 500, cold: cold}, version)
 	prices := func(line string) string {
-		small.reset()
-		wide.reset()
+		small.resetFor(line)
+		wide.resetFor(line)
 		return fmt.Sprintf("%d %d\t%s\n", small.scriptSteps(line, small.parse(line).eval(1)), wide.scriptSteps(line, wide.parse(line).eval(1)), line)
 	}
 	if *recordPrices && version == feature.Newest {
@@ -119,8 +119,8 @@ func TestPricesAreTheSameOnAllReplicas(t *testing.T) {
 		if !allOf(cmds, spec.Read, spec.Write) || line == "FLUSHALL" {
 			continue
 		}
-		leader.reset()
-		follower.reset()
+		leader.resetFor(line)
+		follower.resetFor(line)
 		want, _ := leader.entrySteps(cmds, resp.NewWriter(2, nil))
 		if got, _ := follower.entrySteps(cmds, nil); got != want {
 			t.Errorf("%s: %d steps on the follower, %d on the leader", line, got, want)

@@ -114,7 +114,11 @@ func (s *store) content(exactTimes bool) map[string]string {
 			if exactTimes {
 				expires = s.do("PEXPIRETIME", key)[0]
 			}
-			all[fmt.Sprint(db, " ", key)] = fmt.Sprintf("%s %q", expires, s.value(key))
+			text := []byte(expires)
+			for _, part := range s.value(key) { // quoting them all would take most of a test's time
+				text = append(append(strconv.AppendInt(append(text, ' '), int64(len(part)), 10), ':'), part...)
+			}
+			all[fmt.Sprint(db, " ", key)] = string(text)
 		}
 	}
 	return all
@@ -171,7 +175,7 @@ func sameContent(t *testing.T, what string, got, want map[string]string) {
 			a, b = a[40:], b[40:]
 		}
 		if a != b {
-			t.Errorf("%s: key %q:\n got %.200s\nwant %.200s", what, key, a, b)
+			t.Errorf("%s: key %q:\n got %.200q\nwant %.200q", what, key, a, b)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -30,14 +31,14 @@ func newRig(t testing.TB) *rig {
 
 // words splits a line at its spaces into arguments; "" stands for an empty argument.
 func words(line string) [][]byte {
-	var args [][]byte
-	for word := range strings.SplitSeq(line, " ") { // strings.Fields is far slower on long values
-		switch word {
+	args := make([][]byte, 0, 1+strings.Count(line, " "))
+	for word := range bytes.SplitSeq([]byte(line), []byte(" ")) { // bytes.Fields is far slower on long values
+		switch string(word) {
 		case "":
 		case `""`:
 			args = append(args, []byte{})
 		default:
-			args = append(args, []byte(word))
+			args = append(args, word)
 		}
 	}
 	return args
@@ -118,12 +119,16 @@ func (r *rig) copy() *Machine {
 // stream returns m's serialized snapshot.
 func stream(t testing.TB, m *Machine) []byte {
 	t.Helper()
-	var buf bytes.Buffer
+	buf := streamBuffers.Get().(*bytes.Buffer)
+	defer streamBuffers.Put(buf)
+	buf.Reset()
 	s := m.Snapshot()
 	defer s.Release()
-	n, err := s.WriteTo(&buf)
+	n, err := s.WriteTo(buf)
 	if err != nil || n != int64(buf.Len()) {
 		t.Fatalf("WriteTo = %d, %v; %d bytes written", n, err, buf.Len())
 	}
-	return buf.Bytes()
+	return bytes.Clone(buf.Bytes())
 }
+
+var streamBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}

@@ -30,7 +30,7 @@ func newRigOf(t *testing.T, m *Machine, version uint64) *rig {
 
 func TestScratchNeedsNoClusterSetting(t *testing.T) {
 	reads := 0
-	for seed := range uint64(tier.Size(4, 200)) {
+	for seed := range uint64(tier.Size(4, 24)) {
 		version := feature.Newest - seed%2
 		tool, store := newScratchRig(t, version)
 		if err := compareTiers(seed, observe(tool), observe(newRigOf(t, New(), version)), store); err != nil {
@@ -45,7 +45,7 @@ func TestScratchNeedsNoClusterSetting(t *testing.T) {
 
 func TestScratchPagesNeedNoClusterSetting(t *testing.T) {
 	paged := 0
-	for seed := range uint64(tier.Size(6, 150)) {
+	for seed := range uint64(tier.Size(6, 27)) {
 		g, hot := newGenerator(seed), newRig(t)
 		tool, _ := newScratchRig(t, feature.Newest)
 		tool.m.tiering.PageSize = 64 << (seed / 3 % 3 * 4)

@@ -3,7 +3,6 @@ package fsm
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -36,12 +35,10 @@ func TestScriptsEnd(t *testing.T) {
 		{"a large table", "redis.call('flushall') local t = {} while true do t[#t + 1] = {} end", memory},
 		{"a long reply", "redis.call('swapdb', 0, 1) local t = {('x'):rep(1000)} for i = 1, 30 do t = {t, t} end return t", steps},
 	} {
-		began := time.Now()
 		got := r.eval(tt.script)
 		if !strings.HasPrefix(got, tt.want) {
 			t.Errorf("%s: got %.200q, want %q", tt.name, got, tt.want)
 		}
-		t.Logf("%s: %v", tt.name, time.Since(began))
 		r.want(tt.name+": what it wrote", r.do("GET k", "EXISTS n x", "SCARD set")+r.doIn(1, "DBSIZE"), "$-1 :0 :20000:0")
 	}
 	r.want("an error that is no limit keeps the writes", cutAfter(r.eval("redis.call('set', 'k', 'new') error('x')"), "@"), "user_script:1.")

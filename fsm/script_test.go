@@ -12,11 +12,7 @@ import (
 // run runs a command whose arguments may have spaces.
 func (r *rig) run(args ...string) string {
 	r.t.Helper()
-	cmd := entry.Command{}
-	for _, a := range args {
-		cmd.Args = append(cmd.Args, []byte(a))
-	}
-	return r.apply(entry.Proposal{Commands: []entry.Command{cmd}})[0]
+	return r.apply(entry.Proposal{Commands: commandsOf([][]string{args})})[0]
 }
 
 // readArgs is run for a read.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -58,9 +59,13 @@ func restartFromThin(t *testing.T, m *Machine, store *memoryStore, want []byte) 
 }
 
 func fillWithColdValues(r *rig, keys int) {
+	var lines []string
 	for i := range keys {
-		r.do(fmt.Sprintf("SET key:%d %s EX 1000", i, strings.Repeat(fmt.Sprint(i%10), 200+i%7*1000)))
-		r.do(fmt.Sprintf("HSET hash:%d field %s", i, strings.Repeat("h", 150+i%5*200)))
+		lines = append(lines, fmt.Sprintf("SET key:%d %s EX 1000", i, strings.Repeat(fmt.Sprint(i%10), 200+i%7*1000)),
+			fmt.Sprintf("HSET hash:%d field %s", i, strings.Repeat("h", 150+i%5*200)))
+	}
+	for batch := range slices.Chunk(lines, 50) {
+		r.do(batch...)
 	}
 	spillAll(r.m)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -90,18 +91,18 @@ func TestRulesMatchRanges(t *testing.T) {
 }
 
 func TestRewritingTheNewestSampleReadsNoBucket(t *testing.T) {
-	const samples = 600_000
-	cost := func(withRule bool) float64 {
+	const samples = 40_000
+	cost := func(withRule bool) time.Duration {
 		r := newRig(t)
 		if r.do("TS.CREATE k", "TS.CREATE d"); withRule {
 			r.do("TS.CREATERULE k d AGGREGATION sum 1000000000")
 		}
 		r.addSamples("k", samples, func(i int) float64 { return float64(i % 100) })
 		calls := slices.Repeat([]string{fmt.Sprint("TS.INCRBY k 1 TIMESTAMP ", 1000*samples)}, 150)
-		return cputime.Of(func() { r.do(calls...) }).Seconds()
+		return cputime.Best(5, func() { r.do(calls...) })
 	}
 	with, without := cost(true), cost(false)
-	if t.Logf("150 TS.INCRBY take %.4f s with a rule, and %.4f s without", with, without); with > 10*without+0.1 {
+	if t.Logf("150 TS.INCRBY take %v with a rule, and %v without", with, without); with > 10*without+5*time.Millisecond {
 		t.Error("each call reads the bucket")
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/shard/global"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -193,10 +192,12 @@ func (n *node) moveAll(to *node, between func()) {
 	to.step(shard.Step{Op: shard.Take, Move: move, Stamp: n.Shards().Out.Stamp})
 }
 
-// newMachine shares the command table where it can. Building one takes longer than most checks.
+// prototypes share their command tables, which take longer to build than most checks.
+var prototypes = map[*datatype.Table]*fsm.Machine{}
+
 func newMachine(table *datatype.Table) *fsm.Machine {
-	if table == types.Table() {
-		return tiering.enable(fsm.New())
+	if prototypes[table] == nil {
+		prototypes[table] = fsm.NewWith(table)
 	}
-	return tiering.enable(fsm.NewWith(table))
+	return tiering.enable(prototypes[table].NewEmpty())
 }

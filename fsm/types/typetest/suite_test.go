@@ -105,17 +105,27 @@ type subject struct {
 
 var placeholder = regexp.MustCompile(`\bKEY\b|\bI\b|(\b|\d)N\b`)
 
+// placeholders caches the matches of placeholder by text.
+var placeholders = map[string][][]int{}
+
 // expand returns the commands of a sample for a key and a member.
 func (s *subject) expand(text, key string, i int) []entry.Command {
-	return parse(placeholder.ReplaceAllStringFunc(text, func(word string) string {
-		switch word {
+	if placeholders[text] == nil {
+		placeholders[text] = placeholder.FindAllStringIndex(text, -1)
+	}
+	expanded, end := "", 0
+	for _, at := range placeholders[text] {
+		switch word := text[at[0]:at[1]]; word {
 		case "KEY":
-			return key
+			expanded += text[end:at[0]] + key
 		case "I":
-			return strconv.Itoa(i)
+			expanded += text[end:at[0]] + strconv.Itoa(i)
+		default:
+			expanded += text[end:at[1]-1] + strconv.Itoa(s.random.IntN(100))
 		}
-		return word[:len(word)-1] + strconv.Itoa(s.random.IntN(100))
-	}))
+		end = at[1]
+	}
+	return parse(expanded + text[end:])
 }
 
 func (s *subject) fill(key string) {
