@@ -4,6 +4,7 @@ package server
 
 import (
 	"flag"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"net"
@@ -31,12 +32,7 @@ var auditSeed = flag.Uint64("audit-seed", 1, "the seed of TestAllocations")
 // -run TestAllocations/ts.mget selects a command.
 func TestAllocations(t *testing.T) {
 	if !allocs.CanMeasure() {
-		_, selected, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
-		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestAllocations$/"+selected, "-audit-seed="+flag.Lookup("audit-seed").Value.String())
-		child.Env = append(os.Environ(), "GODEBUG="+allocs.Debug)
-		if out, err := child.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
+		rerunForAudit(t)
 		return
 	}
 	seen := map[string]bool{}
@@ -49,6 +45,16 @@ func TestAllocations(t *testing.T) {
 			audit := allocs.Audit{Start: startAudited, Rand: rand.New(rand.NewPCG(*auditSeed, uint64(i))), Screened: tier.Size(8, 60), Grown: tier.Size(1, 4)}
 			audit.Run(t, s)
 		})
+	}
+}
+
+// rerunForAudit runs t in a new process that can measure memory.
+func rerunForAudit(t *testing.T) {
+	_, selected, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$/"+selected, fmt.Sprint("-audit-seed=", *auditSeed))
+	child.Env = append(os.Environ(), "GODEBUG="+allocs.Debug)
+	if out, err := child.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
 	}
 }
 

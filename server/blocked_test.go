@@ -375,6 +375,7 @@ func TestBlockedClientKeepsNoMemory(t *testing.T) {
 func TestBlockedClientHasSmallStack(t *testing.T) {
 	const clients = 200
 	s := newTestServer(t)
+	s.fake.waiters.stalled.Store(true) // the fake would retry all clients after each new one
 	stack := func(pipeline string) int {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)

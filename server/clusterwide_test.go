@@ -100,7 +100,9 @@ func (c *client) wantCount(command, pattern string, want int) {
 	}
 }
 
-func TestPatternCountFollowsChanges(t *testing.T) {
+func TestPatternCountFollowsChanges(t *testing.T) { simulate(t, testPatternCountFollowsChanges) }
+
+func testPatternCountFollowsChanges(t *testing.T) {
 	for _, older := range []bool{false, true} {
 		m := newMesh(t, session.Standalone)
 		if older {

@@ -1,12 +1,15 @@
 package server
 
 import (
+	"bufio"
 	"bytes"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -149,13 +152,17 @@ var testData = "FLUSHDB\r\nSCRIPT LOAD return\r\n" +
 func (s *testServer) countCommits(t *testing.T, setup string, lines []string, pairs int) (commits int) {
 	c := s.dialPipe()
 	defer c.conn.Close()
-	replies := c.reader()
+	replies := bufio.NewReader(c.conn)
 	run := func(commands string) string {
 		sent := make(chan error, 1)
-		go func() { sent <- c.reader().Send(commands + "DISCARD\r\nCLIENT REPLY ON\r\nECHO finished\r\n") }()
+		_ = c.conn.SetDeadline(time.Now().Add(waitLimit(t)))
+		go func() {
+			_, err := io.WriteString(c.conn, commands+"DISCARD\r\nCLIENT REPLY ON\r\nECHO finished\r\n")
+			sent <- err
+		}()
 		var all strings.Builder
 		for !strings.HasSuffix(all.String(), "\nfinished\r\n") {
-			line, err := replies.ReadLine()
+			line, err := replies.ReadString('\n')
 			if all.WriteString(line); err != nil {
 				t.Fatalf("%q: %v", lines, err)
 			}

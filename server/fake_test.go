@@ -366,6 +366,9 @@ func startTestServer(t *testing.T, prepare func(*Server), change ...func(*Option
 	}
 	s := New(o, &overridable{fake: f}, f.machine)
 	f.own = s
+	if !isSimulated(t) {
+		s.shared.Tracking.Timeout = time.Hour // a stall would flush the clients' caches
+	}
 	prepare(s)
 	ln := listen(t)
 	ended := make(chan error, 1)

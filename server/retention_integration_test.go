@@ -3,12 +3,9 @@
 package server
 
 import (
-	"flag"
 	"fmt"
 	"io"
 	"net"
-	"os"
-	"os/exec"
 	"regexp"
 	"runtime"
 	"runtime/debug"
@@ -38,14 +35,10 @@ const (
 // -run TestRetention/subscribe selects a command.
 func TestRetention(t *testing.T) {
 	if !allocs.CanMeasure() {
-		_, selected, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
-		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestRetention$/"+selected)
-		child.Env = append(os.Environ(), "GODEBUG="+allocs.Debug)
-		if out, err := child.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
+		rerunForAudit(t)
 		return
 	}
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))   // a forced collection wakes idle processors for each span
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // for speed
 	seen := map[string]bool{}
 	for _, s := range auditSamples(t) {
@@ -146,7 +139,7 @@ func (r repetition) retains(t *testing.T, variants []wordEnd, calls int, limit i
 			exceeded = liveHeap()-before > limit
 		}
 		// During a blocking command the server reads ahead, so some calls may not have run yet.
-		for end := time.Now().Add(10 * time.Second); exceeded && calls == manyCalls && time.Now().Before(end); {
+		for end := time.Now().Add(waitLimit(t)); exceeded && calls == manyCalls && time.Now().Before(end); {
 			time.Sleep(10 * time.Millisecond)
 			exceeded = liveHeap()-before > limit
 		}
@@ -191,7 +184,8 @@ func (n *fullNode) fill() {
 
 func (n *fullNode) Claim(bytes int64) bool {
 	before := n.claimed.Load()
-	return before == 0 || bytes <= retentionFree && liveHeap()-before+bytes <= retentionFree
+	fits := func(heap int64) bool { return heap-before+bytes <= retentionFree }
+	return before == 0 || bytes <= retentionFree && (fits(heapObjects()) || fits(liveHeap()))
 }
 
 // A blindClient sends calls and discards their replies. It gives up once the server has blocked or disconnected it.

@@ -47,6 +47,10 @@ func TestSave(t *testing.T) {
 }
 
 func TestSnapshotTimeoutGrowsWithTheData(t *testing.T) {
+	simulate(t, testSnapshotTimeoutGrowsWithTheData)
+}
+
+func testSnapshotTimeoutGrowsWithTheData(t *testing.T) {
 	s := newTestServer(t)
 	s.fake.set(func(f *fake) { f.admin = func(string, ...string) error { return nil } })
 	c := s.dial()

@@ -31,9 +31,14 @@ func simulated(test func(*testing.T)) func(*testing.T) {
 	return func(t *testing.T) { simulate(t, test) }
 }
 
+func isSimulated(t *testing.T) bool {
+	_, ok := networks.Load(t)
+	return ok
+}
+
 // waitLimit is how long a test waits for an event. On real time it only detects a hang.
 func waitLimit(t *testing.T) time.Duration {
-	if _, ok := networks.Load(t); ok {
+	if isSimulated(t) {
 		return 5 * time.Second
 	}
 	return time.Minute

@@ -170,7 +170,7 @@ func TestSyncSlowReaders(t *testing.T) {
 func TestSyncEndsAtShutdown(t *testing.T) {
 	s := newTestServer(t)
 	c := s.stall()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit(t))
 	defer cancel()
 	if err := s.Shutdown(ctx); err != nil {
 		t.Fatal(err)

@@ -50,7 +50,7 @@ func (c *client) setUp(commands string) {
 // nextWrite returns the server's next write to a client from dialPipe.
 func (c *client) nextWrite() string {
 	c.t.Helper()
-	b := make([]byte, 1<<20)
+	b := make([]byte, 128<<10)
 	_ = c.conn.SetReadDeadline(time.Now().Add(waitLimit(c.t)))
 	n, err := c.conn.Read(b)
 	if err != nil {

@@ -103,13 +103,16 @@ func TestAwaitPushesSkipsSlowClients(t *testing.T) {
 		w := prepare(local)
 		w.Push(make([]byte, 1<<20))
 		const calls = 20
-		start := time.Now()
+		timeouts := 0 // a stall can only cause one
 		for range calls {
+			start := time.Now()
 			w.Push([]byte("x"))
-			w.AwaitPushes()
+			if w.AwaitPushes(); time.Since(start) >= maxAwait/2 {
+				timeouts++
+			}
 		}
-		if took := time.Since(start); took >= calls*maxAwait/2 {
-			t.Errorf("%s: %d calls took %v, so they waited for the client", name, calls, took)
+		if timeouts >= calls/2 {
+			t.Errorf("%s: %d of %d calls waited for the client", name, timeouts, calls)
 		}
 		if _, messages := w.Pending(); messages == 0 {
 			t.Errorf("%s: everything was written", name)

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -50,12 +49,11 @@ func TestLongValues(t *testing.T) {
 // A body without a Content-Type that exceeds the JSON limit is the raw value, unless it looks like
 // PUT's JSON.
 func TestLongJSON(t *testing.T) {
+	buffer := make([]byte, maxJSONBytes+20)
 	for begin, want := range map[string]error{"x": nil, "": nil, " {\n \"value\" : \"": errLongJSON, `{"encoding":"`: errLongJSON, `{"name":"`: nil} {
-		body := append([]byte(begin), bytes.Repeat([]byte("\xff"), maxJSONBytes)...)
+		body := buffer[:len(begin)+maxJSONBytes]
+		copy(body, begin+strings.Repeat("\xff", 1<<10))
 		got, err := parseValue(autoDetect, body, false)
-		if begin == "" {
-			body = body[:maxJSONBytes]
-		}
 		if !errors.Is(err, want) || err == nil && len(got) != len(body) {
 			t.Errorf("%q and 100 MB: %d bytes, %v", begin, len(got), err)
 		}

@@ -24,7 +24,7 @@ func TestReloadFreesTheIndexesFirst(t *testing.T) {
 	old := weak.Make(r.current().byName["i"].build.Load())
 	err := r.m.Reload(func() (*fsm.Machine, error) {
 		for start := time.Now(); old.Value() != nil; runtime.GC() {
-			if time.Since(start) > 30*time.Second {
+			if time.Since(start) > time.Minute {
 				t.Error("the old index is still in memory")
 				break
 			}

@@ -70,7 +70,7 @@ func startCommand(t *testing.T, dir string, cmd *exec.Cmd) *child {
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, p, p
 	// Variables such as RAFTKV_TEST_BINARY are for the tests, and a node rejects unknown settings.
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "RAFTKV_") })
-	cmd.Env = append(env, runMainVar+"=1")
+	cmd.Env = append(env, runMainVar+"=1", "RAFTKV_LEADER_WAIT=1m") // a stalled node may be slow to elect itself
 	cmd.WaitDelay = waitTimeout
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -41,7 +42,11 @@ func TestRunLocalOnNewPorts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := plain.Do("SET", "k", "v"); err != nil {
+			pollUntil(t, "the cluster has a leader", func() bool { // run-local has short timeouts, so a stall causes an election
+				_, err = plain.Do("SET", "k", "v")
+				return !slices.Contains([]string{"CLUSTERDOWN", "TRYAGAIN", "UNKNOWN"}, client.Code(err))
+			})
+			if err != nil {
 				t.Errorf("SET at %s: %v", forward, err)
 			}
 			plain.Close()

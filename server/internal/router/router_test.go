@@ -114,7 +114,7 @@ func TestKilledClientStopsWaiting(t *testing.T) {
 			if err == nil || errors.Is(err, api.ErrUnknownOutcome) != writes {
 				t.Errorf("writes %v: got %v", writes, err)
 			}
-		case <-time.After(10 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatalf("writes %v: the client still waits", writes)
 		}
 	}

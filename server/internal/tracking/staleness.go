@@ -22,7 +22,7 @@ const (
 
 // watchStaleness flushes all client caches whenever this node may have missed changes.
 func (t *Table) watchStaleness(ctx context.Context) {
-	tick, deadline := time.NewTicker(checkInterval), time.NewTimer(StaleTimeout)
+	tick, deadline := time.NewTicker(checkInterval), time.NewTimer(t.Timeout)
 	defer tick.Stop()
 	defer deadline.Stop()
 	confirmed := time.Now() // writes acknowledged before this time are applied here
@@ -35,11 +35,11 @@ func (t *Table) watchStaleness(ctx context.Context) {
 				continue
 			}
 			confirmed = began
-			deadline.Reset(StaleTimeout)
+			deadline.Reset(t.Timeout)
 		case began := <-checked:
 			if began.After(confirmed) {
 				confirmed = began
-				deadline.Reset(time.Until(confirmed.Add(StaleTimeout)))
+				deadline.Reset(time.Until(confirmed.Add(t.Timeout)))
 			}
 		case <-deadline.C:
 			t.flushStale()
@@ -53,7 +53,7 @@ func (t *Table) watchStaleness(ctx context.Context) {
 // check runs a read barrier and sends the pending invalidations. On success it sends its start
 // time, began, to done.
 func (t *Table) check(ctx context.Context, began time.Time, done chan<- time.Time) {
-	limited, cancel := context.WithDeadline(ctx, began.Add(StaleTimeout))
+	limited, cancel := context.WithDeadline(ctx, began.Add(t.Timeout))
 	defer cancel()
 	if t.Barrier(limited) != nil {
 		return

@@ -5,11 +5,13 @@
 package tracking
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/permission"
@@ -42,6 +44,8 @@ type Options struct {
 	MaxKeys func() int64
 	// FreeMemory, if set, returns the size at which the tracked keys must stop growing. It must not block.
 	FreeMemory func() (bytes int64, known bool)
+	// Timeout replaces StaleTimeout, unless it is 0.
+	Timeout time.Duration
 }
 
 // Mode holds the options of CLIENT TRACKING ON.
@@ -126,6 +130,7 @@ type delivery struct {
 
 // New returns an empty Table.
 func New(o Options) *Table {
+	o.Timeout = cmp.Or(o.Timeout, StaleTimeout)
 	t := &Table{Options: o, clients: make(map[int64]*Client)}
 	t.inbox.wake = make(chan struct{}, 1)
 	return t

@@ -199,7 +199,7 @@ func (r *run) grow(t trial) bool {
 
 // measure runs a trial once. An admin command may reconfigure the server, so it runs on a new server.
 func (r *run) measure(t trial, size int, meter func(func()) int64) (u usage) {
-	if r.sample.Command.Flags&spec.Admin == 0 {
+	if c := r.sample.Command; c.Flags&spec.Admin == 0 || c.Unavailable {
 		return r.measureHere(t, size, meter)
 	}
 	r.t.Run("", func(sub *testing.T) {
