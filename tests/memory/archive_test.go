@@ -15,6 +15,7 @@ import (
 
 // The data and the unarchived entries do not fit into memory together.
 func TestRestartWithUnarchivedEntries(t *testing.T) {
+	t.Parallel()
 	store := filepath.Join(t.TempDir(), "store")
 	n := limitedNode(t, "node1", 128*mib, "--backup-to", store).Start().WaitReady(proc.Timeout)
 	archived := func() error {

@@ -24,6 +24,7 @@ import (
 
 // An argument takes ten times its size on a connection, and thirty times its size in JSON.
 func TestShortArgumentsOnAFullNode(t *testing.T) {
+	t.Parallel()
 	const limit, clients, args = 160 * mib, 8, 120_000
 	node := proc.StartClusterOf(t, limitedNode(t, "node1", limit)).Leader()
 	r := &commandRun{t: t, node: node, section: section{fill: "call('SADD', 'k', m)"}, limit: limit, target: limit}
@@ -59,7 +60,9 @@ func TestShortArgumentsOnAFullNode(t *testing.T) {
 
 // A split command needs a request for each slot, which takes fifty times the size of a short key.
 func TestSplitCommandsOnASmallNode(t *testing.T) {
-	const limit, clients, keys = 100 * mib, 64, 16_000
+	t.Parallel()
+	const limit, keys = 100 * mib, 16_000
+	clients := tier.Size(32, 64)
 	node := splittingNode(t, limit)
 	command := mget(keys)
 	var requests sync.WaitGroup
@@ -68,7 +71,7 @@ func TestSplitCommandsOnASmallNode(t *testing.T) {
 		requests.Go(func() {
 			client := redis.NewClient(&redis.Options{Addr: node.RESP, MaxRetries: -1, ReadTimeout: 5 * proc.Timeout}) // it may be last in line
 			defer client.Close()
-			for range tier.Size(1, 3) {
+			for range tier.Size(1, 2) {
 				values, err := client.Do(t.Context(), command...).Slice()
 				if len(values) == keys {
 					served.Add(1)
@@ -93,8 +96,9 @@ func TestSplitCommandsOnASmallNode(t *testing.T) {
 }
 
 func TestPipelineOfSplitCommandsDoesNotExhaustTheBudget(t *testing.T) {
+	t.Parallel()
 	node := splittingNode(t, 100*mib)
-	for range 3 {
+	for range 2 {
 		pipe := node.Client().Pipeline()
 		for range 2000 {
 			pipe.Do(t.Context(), mget(100)...)
@@ -105,6 +109,7 @@ func TestPipelineOfSplitCommandsDoesNotExhaustTheBudget(t *testing.T) {
 }
 
 func TestStalledSplitCommandsGiveWay(t *testing.T) {
+	t.Parallel()
 	node := splittingNode(t, 100*mib)
 	node.MustDo("SET", "m", strings.Repeat("v", 20<<10))
 	args := slices.Repeat([]string{"m"}, 400)

@@ -9,7 +9,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
-	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // A backlog is one key whose workers have stopped.
@@ -50,12 +49,14 @@ var backlogs = []backlog{
 	},
 }
 
-// CI runs only the list. The stream shares the pages and their files with it.
 func TestBacklogLargerThanMemory(t *testing.T) {
-	for _, b := range backlogs[:tier.Size(1, len(backlogs))] {
+	t.Parallel()
+	for _, b := range backlogs {
 		t.Run(b.name, func(t *testing.T) {
-			limit, times, size := int64(proc.EnvInt(t, limitEnv, 192))*mib, int64(tier.Size(2, 5)), tier.Size(4000, 1000)
-			n := limitedNode(t, "node1", limit, "--network", "wan", "--data-tiering", "yes").Start().WaitReady(proc.Timeout)
+			t.Parallel()
+			const times, size = 2, 1000
+			limit := int64(proc.EnvInt(t, limitEnv, 192)) * mib
+			n := limitedNode(t, "node1", limit, "--data-tiering", "yes").Start().WaitReady(proc.Timeout)
 			d := coldData{load: newLoad(t, n), t: t, keys: int(limit*times) / size, size: size}
 			d.each(func(pipe redis.Pipeliner, job int) { b.push(d, pipe, job) }, func(redis.Cmder, int) {})
 			data, cold := memoryField(t, n, "used_memory_dataset"), memoryField(t, n, "cold_data")

@@ -13,7 +13,8 @@ import (
 
 // One write can answer all blocked clients at once.
 func TestBlockedClientsFitTheLimit(t *testing.T) {
-	const clients, limit = 500, 128 * mib
+	t.Parallel()
+	const clients, limit = 300, 128 * mib // their replies take twice the limit
 	run := func(t *testing.T, command string, nodes ...*proc.Node) {
 		done := make(chan error, clients)
 		nodes[0].MustDo("EVAL", "for i = 0, ARGV[1] do redis.call('XGROUP', 'CREATE', KEYS[1], i, 0, 'MKSTREAM') end return 1", 1, "{far}", clients)
@@ -31,7 +32,10 @@ func TestBlockedClientsFitTheLimit(t *testing.T) {
 	}
 	for _, path := range tier.Sample(3, []string{"local", "forwarded", "routed"}) {
 		for _, command := range []string{"XREAD BLOCK 0 STREAMS {far} 0", "XREADGROUP GROUP # c BLOCK 0 STREAMS {far} >"} {
-			t.Run(path+"/"+strings.Fields(command)[0], func(t *testing.T) { run(t, command, startPath(t, path, limit)...) })
+			t.Run(path+"/"+strings.Fields(command)[0], func(t *testing.T) {
+				t.Parallel()
+				run(t, command, startPath(t, path, limit)...)
+			})
 		}
 	}
 }

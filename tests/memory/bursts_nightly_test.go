@@ -12,6 +12,7 @@ import (
 
 // Each client stays just below the size from which a request or reply counts as large.
 func TestBurstsFitTheLimit(t *testing.T) {
+	t.Parallel()
 	const size = 900_000
 	limit, value := int64(proc.EnvInt(t, limitEnv, 128))*mib, strings.Repeat("v", size)
 	for _, b := range []burst{
@@ -33,7 +34,7 @@ func TestBurstsFitTheLimit(t *testing.T) {
 		{name: "http-gets", send: overHTTP("POST", "/pipeline", jsonList(`["GET","{far}"]`, 2), 2*size)},
 		{name: "http-multi", send: overHTTP("POST", "/multi-exec", `[["SET","{far}","`+value+`"],["GET","{far}"]]`, size)},
 	} {
-		b.clients, b.mayFail = 500, b.name != "set" // a SET has a short reply, so its senders only have to wait
+		b.clients, b.mayFail = int(2*limit/size), b.name != "set" // a SET has a short reply, so its senders only have to wait
 		run := func(t *testing.T, nodes ...*proc.Node) {
 			nodes[0].MustDo("SET", "{far}", value)
 			nodes[0].MustDo("RPUSH", "{far}list", value)
@@ -44,7 +45,10 @@ func TestBurstsFitTheLimit(t *testing.T) {
 			b.run(t, nodes...)
 		}
 		for _, path := range []string{"local", "forwarded", "routed"} {
-			t.Run(path+"/"+b.name, func(t *testing.T) { run(t, startPath(t, path, limit)...) })
+			t.Run(path+"/"+b.name, func(t *testing.T) {
+				t.Parallel()
+				run(t, startPath(t, path, limit)...)
+			})
 		}
 	}
 }

@@ -25,8 +25,10 @@ func TestMain(m *testing.M) {
 	os.Exit(proc.Main(m))
 }
 
-// sizeEnv sets the data per node in TestSeventyPercent, in MiB.
-const sizeEnv = "RAFTKV_TEST_DATA_MB"
+const (
+	sizeEnv  = "RAFTKV_TEST_DATA_MB"  // the data per node in TestSeventyPercent, in MiB
+	limitEnv = "RAFTKV_TEST_LIMIT_MB" // the memory limit in TestShapes, in MiB
+)
 
 // limitedNode returns an unstarted node that runs in a new cgroup with the given memory limit and
 // no swap. Where that is impossible, the node gets GOMEMLIMIT instead, unless a size is set.

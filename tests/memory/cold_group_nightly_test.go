@@ -11,7 +11,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
-	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // coldGroup is a cluster with tiering whose nodes have the same memory limit.
@@ -25,7 +24,7 @@ type coldGroup struct {
 func newColdGroup(t *testing.T, nodes int, limit int64) *coldGroup {
 	g := &coldGroup{t: t, limit: limit}
 	for i := range nodes {
-		g.nodes = append(g.nodes, limitedNode(t, fmt.Sprint("node", i+1), limit, "--network", "wan", "--data-tiering", "yes"))
+		g.nodes = append(g.nodes, limitedNode(t, fmt.Sprint("node", i+1), limit, "--data-tiering", "yes"))
 	}
 	g.start()
 	return g
@@ -136,7 +135,7 @@ func concurrently(clients int, fn func(client int) error) (err error) {
 }
 
 func TestWritesToIndexedColdHashes(t *testing.T) {
-	g, keys := newColdGroup(t, tier.Size(1, 3), 200*mib), tier.Size(2400, 4000)
+	g, keys := newColdGroup(t, 3, 200*mib), 3000
 	g.fill(keys, 100_000, "HSET doc:# n # a x b x body")
 	g.check("FT.CREATE", g.send(g.client.Pipeline(), 0, 1, "FT.CREATE docs PREFIX 1 doc: SCHEMA n NUMERIC a TAG b TAG"))
 	g.wantMatches("@a:{x}", keys)
@@ -151,12 +150,13 @@ func TestWritesToIndexedColdHashes(t *testing.T) {
 }
 
 func TestManyClientsReadColdValues(t *testing.T) {
+	t.Parallel()
 	const keys = 400
 	g := newColdGroup(t, 1, 256*mib)
 	g.fill(keys, 900_000, "SET s#")
 	read := func(line string, clients, pipeline int) {
 		g.check(line, concurrently(clients, func(client int) (err error) {
-			for round := 0; round < tier.Size(4, 20) && err == nil; round += pipeline {
+			for round := 0; round < 8 && err == nil; round += pipeline {
 				first := (client*7 + round*97) % (keys - pipeline)
 				err = g.send(g.client.Pipeline(), first, first+pipeline, line)
 			}

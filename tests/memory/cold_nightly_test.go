@@ -25,6 +25,7 @@ func (g *coldGroup) unlessRefused(err error) error {
 }
 
 func TestColdHashesWithFieldDeadlines(t *testing.T) {
+	t.Parallel()
 	const keys = 4000
 	g := newColdGroup(t, 1, 200*mib)
 	g.fill(keys, 100_000, "HSET h# a x b x c x body")
@@ -44,6 +45,7 @@ func TestColdHashesWithFieldDeadlines(t *testing.T) {
 }
 
 func TestWritesToManyColdValues(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name       string
 		keys, size int
@@ -56,6 +58,7 @@ func TestWritesToManyColdValues(t *testing.T) {
 		{"documents", 2000, 100, "call('JSON.SET', k, '$', '['..string.rep(cjson.encode({a = v})..',', 1200)..'1]')", "call('JSON.DEL', k, '$[0]')"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
 			g := newColdGroup(t, 1, 200*mib)
 			script := func(n int, body string) string {
 				return fmt.Sprintf("local call, v, n = redis.call, string.rep('v', %d), %d for k = ARGV[1], ARGV[2] do %s end return 1", tt.size, n, body)
@@ -82,6 +85,7 @@ func TestWritesToManyColdValues(t *testing.T) {
 }
 
 func TestManyClientsHoldColdValues(t *testing.T) {
+	t.Parallel()
 	g := newColdGroup(t, 1, 256*mib)
 	g.fill(300, 450_000, "SET s#")
 	g.fill(300, 450_000, "SADD set# #")
@@ -102,7 +106,7 @@ func TestWritesToColdValuesOnAFullDisk(t *testing.T) {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			g := &coldGroup{t: t, limit: 200 * mib}
 			for i := range nodes {
-				n := proc.NewNode(t, fmt.Sprint("node", i+1), "--network", "wan", "--data-tiering", "yes")
+				n := proc.NewNode(t, fmt.Sprint("node", i+1), "--data-tiering", "yes")
 				n.Env, g.nodes = append(n.Env, fmt.Sprint("GOMEMLIMIT=", g.limit)), append(g.nodes, n)
 			}
 			full := g.nodes[nodes-1]

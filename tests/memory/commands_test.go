@@ -44,7 +44,8 @@ var shortSections = []string{"hash", "list", "more arguments"}
 // TestEveryCommand runs each data command on as much data as a node accepts, and with the largest count
 // that it accepts. The nightly tier also fills the node partly, which leaves room for the largest results.
 func TestEveryCommand(t *testing.T) {
-	limit := int64(proc.EnvInt(t, limitEnv, tier.Size(160, 192))) * mib
+	t.Parallel()
+	limit := int64(proc.EnvInt(t, limitEnv, tier.Size(128, 192))) * mib
 	sections := readSections(t)
 	short := slices.DeleteFunc(slices.Clone(sections), func(s section) bool { return !slices.Contains(shortSections, s.name) })
 	if len(short) != len(shortSections) {
@@ -57,6 +58,7 @@ func TestEveryCommand(t *testing.T) {
 		}
 		for _, percent := range percents {
 			t.Run(fmt.Sprintf("%s/%d%%", s.name, percent), func(t *testing.T) {
+				t.Parallel()
 				node := proc.StartClusterOf(t, limitedNode(t, "node1", limit, "--enable-debug-command", "yes")).Leader()
 				node.MustDo("FUNCTION", "LOAD", keysLibrary)
 				if s.name == "search" {
@@ -74,6 +76,7 @@ func TestEveryCommand(t *testing.T) {
 
 // A transaction must not delete a value that it has no memory to return.
 func TestTransactionWithReplyTooLarge(t *testing.T) {
+	t.Parallel()
 	const size = 80 * mib
 	node := proc.StartClusterOf(t, limitedNode(t, "node1", 192*mib)).Leader()
 	node.MustDo("SETRANGE", "k", size-1, "x")
@@ -96,6 +99,7 @@ func TestTransactionWithReplyTooLarge(t *testing.T) {
 
 // The replies of pipelined writes are sent as they come, rather than held until the last one.
 func TestPipelineWithLargeReplies(t *testing.T) {
+	t.Parallel()
 	const limit = 160 * mib
 	node := proc.StartClusterOf(t, limitedNode(t, "node1", limit)).Leader()
 	node.MustDo("SETRANGE", "k", 2*mib, "x")

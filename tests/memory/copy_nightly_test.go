@@ -17,7 +17,7 @@ import (
 func TestCopiesThatDoNotFit(t *testing.T) {
 	const limit, size = 560 * mib, 180 * mib // two values fit, but three do not
 	node := func(id string) *proc.Node {
-		return limitedNode(t, id, limit, "--network", "wan", "--follower-mode", "forward")
+		return limitedNode(t, id, limit, "--follower-mode", "forward")
 	}
 	c := proc.StartClusterOf(t, node("node1"), node("node2"), node("node3"))
 	leader, forwarder := c.Leader(), c.Node("node2")

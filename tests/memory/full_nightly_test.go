@@ -15,6 +15,7 @@ import (
 // Commands that would not fit are refused before they take the memory, and clients that do not read
 // their replies are disconnected.
 func TestGreedyClients(t *testing.T) {
+	t.Parallel()
 	const limit = 256 * mib
 	n := limitedNode(t, "node1", limit).Start().WaitReady(proc.Timeout)
 	if _, err := n.Do("SETRANGE", "huge", 2*limit-1, "x"); !isOOM(err) {
@@ -41,8 +42,9 @@ func TestGreedyClients(t *testing.T) {
 
 // A snapshot keeps the old version of every page of a hash that changes, which could double the data.
 func TestSnapshotOfOneLargeHash(t *testing.T) {
+	t.Parallel()
 	const data, fieldsPerScript = 160 * mib, 10_000
-	n := limitedNode(t, "node1", recommendedLimit(data), "--network", "wan").Start().WaitReady(proc.Timeout)
+	n := limitedNode(t, "node1", recommendedLimit(data)).Start().WaitReady(proc.Timeout)
 	l := newLoad(t, n)
 	const script = "for i = ARGV[1], ARGV[2] - 1 do redis.call('HSET', KEYS[1], i, ARGV[3]) end return 1"
 	fields := 0

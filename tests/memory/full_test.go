@@ -17,9 +17,10 @@ import (
 // Without maxmemory, the voter with the smallest limit makes the whole cluster reject writes that
 // need memory, until keys are deleted.
 func TestFullWithoutMaxMemory(t *testing.T) {
-	const smallLimit = 200 * mib
+	t.Parallel()
+	const smallLimit = 144 * mib
 	node := func(id string, limit int64) *proc.Node {
-		return limitedNode(t, id, limit, "--network", "wan", "--follower-mode", "forward")
+		return limitedNode(t, id, limit, "--follower-mode", "forward")
 	}
 	c := proc.StartClusterOf(t, node("node1", 2*smallLimit), node("node2", 2*smallLimit), node("small", smallLimit))
 	leader, forwarder, small := c.Leader(), c.Node("node2"), c.Node("small")
@@ -86,6 +87,7 @@ func reportsShortage(t *testing.T, n *proc.Node) error {
 
 // Applications divide used_memory by maxmemory to tell how full the store is.
 func TestUsedMemoryExcludesGarbage(t *testing.T) {
+	t.Parallel()
 	n := proc.NewNode(t, "node1", "--maxmemory", "64mb").Start().WaitReady(proc.Timeout)
 	const keys = 27
 	for i := range 2 * keys {

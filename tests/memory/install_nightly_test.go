@@ -12,8 +12,8 @@ import (
 )
 
 func TestFullIndexedFollowerInstallsASnapshot(t *testing.T) {
-	follower := limitedNode(t, "node3", 128*mib, "--network", "wan")
-	c := proc.StartClusterOf(t, proc.NewNode(t, "node1", "--network", "wan"), proc.NewNode(t, "node2", "--network", "wan"), follower)
+	follower := limitedNode(t, "node3", 128*mib)
+	c := proc.StartClusterOf(t, proc.NewNode(t, "node1"), proc.NewNode(t, "node2"), follower)
 	leader, client := c.Leader(), follower.ReadOnly()
 	leader.MustDo("EVAL", "for i = 1, 5000 do redis.call('HSET', i, 't', i .. ARGV[1]) end return 1", 0, strings.Repeat("x", 60))
 	leader.MustDo(append([]any{"FT.CREATE", "i"}, copiesOfField(10)...)...)

@@ -14,6 +14,7 @@ import (
 
 // The effect of a JSON command can be far larger than the document, and than the node's memory.
 func TestLargeJSONEffectWithAReplica(t *testing.T) {
+	t.Parallel()
 	const limit, elements = 160 * mib, 32
 	node := proc.StartClusterOf(t, limitedNode(t, "node1", limit)).Leader()
 	replica := respclient.Open(t, node.RESP, proc.Timeout)

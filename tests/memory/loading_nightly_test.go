@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
-	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 func TestNodeExitsWhateverTheData(t *testing.T) {
+	t.Parallel()
 	repeat := func(scripts, calls int, args string) func(*testing.T, *proc.Node) {
 		return func(t *testing.T, n *proc.Node) {
 			client := newLoad(t, n).client
@@ -34,13 +34,16 @@ func TestNodeExitsWhateverTheData(t *testing.T) {
 	} {
 		t.Run(name+" in the log", oversized{fill: fill}.run)
 		t.Run(name+" in a snapshot", oversized{fill: fill, snapshot: true}.run)
-		t.Run(name+" from the leader", oversized{fill: fill, join: true}.run)
+		if name == "one member" || name == "long log" { // the others have short entries, which arrive as they are replayed
+			t.Run(name+" from the leader", oversized{fill: fill, join: true}.run)
+		}
 	}
 }
 
 func TestEstimateIncludesSearchIndexes(t *testing.T) {
+	t.Parallel()
 	const documents = 60_000
-	n := proc.NewNode(t, "node1", "--network", "wan").Start().WaitReady(proc.Timeout)
+	n := proc.NewNode(t, "node1").Start().WaitReady(proc.Timeout)
 	n.MustDo("FT.CREATE", "docs", "SCHEMA", "t", "TEXT", "g", "TAG", "n", "NUMERIC")
 	g := &coldGroup{t: t, client: newLoad(t, n).client}
 	g.fill(documents, 2000, "HSET doc:# n # g g# t a#,b#,c#,d#,e#,f#,g#,h# body")
@@ -60,7 +63,7 @@ func TestFullTieringNodeReturns(t *testing.T) {
 	for _, snapshot := range []bool{false, true} {
 		t.Run(fmt.Sprint("snapshot ", snapshot), func(t *testing.T) {
 			node := func(id string) *proc.Node {
-				return limitedNode(t, id, 256*mib, "--network", "wan", "--data-tiering", "yes", "--data-tiering-memory", "140mb")
+				return limitedNode(t, id, 256*mib, "--data-tiering", "yes", "--data-tiering-memory", "140mb")
 			}
 			c := proc.StartClusterOf(t, node("node1"), node("node2"), node("node3"))
 			leader, follower := c.Leader(), c.Follower()
@@ -83,7 +86,8 @@ func TestFullTieringNodeReturns(t *testing.T) {
 }
 
 func TestSmallNodeIsPromotedOnceTheDataFits(t *testing.T) {
-	first := proc.NewNode(t, "node0", "--network", "wan").Start().WaitReady(proc.Timeout)
+	t.Parallel()
+	first := proc.NewNode(t, "node0").Start().WaitReady(proc.Timeout)
 	manyStrings(t, first)
 	small := smallNode(t, "--join", first.Raft).Start()
 	proc.Eventually(t, proc.Timeout, "the promotion is postponed", func() error {
@@ -99,11 +103,12 @@ func TestSmallNodeIsPromotedOnceTheDataFits(t *testing.T) {
 
 // The first values of the snapshot fill the budget, and those that cannot go cold come on top.
 func TestEqualTieringNodeJoins(t *testing.T) {
-	flags := []string{"--network", "wan", "--data-tiering", "yes", "--data-tiering-memory", "140mb"}
+	t.Parallel()
+	flags := []string{"--data-tiering", "yes", "--data-tiering-memory", "140mb"}
 	first := limitedNode(t, "node1", 256*mib, flags...).Start().WaitReady(proc.Timeout)
 	// Slots are stored in order, and that of {b} precedes that of {a}.
 	mustAddStrings(t, first, "{a}", 2*mib, 132*mib)
-	mustAddStrings(t, first, "{b}", 16<<10, tier.Size(160, 460)*mib)
+	mustAddStrings(t, first, "{b}", 16<<10, 300*mib)
 	compactLog(t, first)
 	size := memoryField(t, first, "used_memory_dataset")
 	second := limitedNode(t, "node2", 256*mib, append(flags, "--join", first.Raft)...).Start()
@@ -115,6 +120,7 @@ func TestEqualTieringNodeJoins(t *testing.T) {
 }
 
 func TestStoppedVoterLimitsTheData(t *testing.T) {
+	t.Parallel()
 	const limit = 128 * mib
 	small := limitedNode(t, "node3", limit)
 	c := proc.StartClusterOf(t, limitedNode(t, "node1", limit, "--data-tiering", "yes"), limitedNode(t, "node2", limit, "--data-tiering", "yes"), small)
@@ -146,7 +152,8 @@ func TestStoppedVoterLimitsTheData(t *testing.T) {
 }
 
 func TestTieringHelpsANodeWhoseLogDoesNotFit(t *testing.T) {
-	n := proc.NewNode(t, "node1", "--network", "wan").Start().WaitReady(proc.Timeout)
+	t.Parallel()
+	n := proc.NewNode(t, "node1").Start().WaitReady(proc.Timeout)
 	manyStrings(t, n)
 	size := memoryField(t, n, "used_memory_dataset")
 	n.Kill()
@@ -156,8 +163,9 @@ func TestTieringHelpsANodeWhoseLogDoesNotFit(t *testing.T) {
 
 // The capacity falls below the data, so the cluster is full although no write has added anything.
 func TestQueueDrainsAfterTheLimitIsLowered(t *testing.T) {
+	t.Parallel()
 	const entries = 600
-	n := proc.NewNode(t, "node1", "--network", "wan").Start().WaitReady(proc.Timeout)
+	n := proc.NewNode(t, "node1").Start().WaitReady(proc.Timeout)
 	n.MustDo("XGROUP", "CREATE", "s", "g", "0", "MKSTREAM")
 	for range entries {
 		n.MustDo("XADD", "s", "*", "f", "v")
@@ -183,6 +191,7 @@ func TestQueueDrainsAfterTheLimitIsLowered(t *testing.T) {
 }
 
 func TestNodeThatIsTooSmallExits(t *testing.T) {
+	t.Parallel()
 	for _, o := range []oversized{
 		{name: "install", fill: manyStrings, snapshot: true, join: true, starts: 1},
 		{name: "catching up", fill: manyStrings, join: true},

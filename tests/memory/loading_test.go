@@ -89,13 +89,14 @@ type oversized struct {
 func manyStrings(t *testing.T, n *proc.Node) { mustAddStrings(t, n, "k", 16<<10, 140*mib) }
 
 func (o oversized) run(t *testing.T) {
-	n := proc.NewNode(t, "node1", "--network", "wan").Start().WaitReady(proc.Timeout)
+	t.Parallel()
+	n := proc.NewNode(t, "node1").Start().WaitReady(proc.Timeout)
 	if o.fill(t, n); o.snapshot {
 		compactLog(t, n)
 	}
 	size := memoryField(t, n, "used_memory_dataset")
 	if o.join {
-		n = proc.NewNode(t, "node2", "--network", "wan", "--join", n.Raft)
+		n = proc.NewNode(t, "node2", "--join", n.Raft)
 	} else {
 		n.Term()
 	}

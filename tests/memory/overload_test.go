@@ -9,6 +9,7 @@ import (
 )
 
 func TestFullRouterSurvivesManyClients(t *testing.T) {
+	t.Parallel()
 	const limit, size = 128 * mib, 100_000
 	router, owner := startRouter(t, limit, limit)
 	value := strings.Repeat("v", size)

@@ -11,6 +11,7 @@ import (
 )
 
 func TestLongFilter(t *testing.T) {
+	t.Parallel()
 	const limit = 512 * mib
 	c := proc.StartClusterOf(t, limitedNode(t, "node1", limit), limitedNode(t, "node2", limit), limitedNode(t, "node3", limit))
 	leader := c.Leader()

@@ -11,6 +11,7 @@ import (
 
 // Copies share memory until they are loaded from a snapshot, so they must count in full.
 func TestAcceptedCopiesLoad(t *testing.T) {
+	t.Parallel()
 	const limit = 400 * mib
 	for _, tt := range []struct {
 		name, create         string
@@ -20,7 +21,8 @@ func TestAcceptedCopiesLoad(t *testing.T) {
 		{"string that is rounded up by a quarter", "redis.call('SETRANGE', 'source', 32768, 'x')", 20, 1000},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			n := limitedNode(t, "node1", limit, "--network", "wan").Start().WaitReady(proc.Timeout)
+			t.Parallel()
+			n := limitedNode(t, "node1", limit).Start().WaitReady(proc.Timeout)
 			n.MustDo("EVAL", tt.create+" return 1", 0)
 			l := newLoad(t, n)
 			for i := range tt.pipelines {

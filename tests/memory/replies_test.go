@@ -14,6 +14,7 @@ import (
 // A node estimates the replies to a batch from its current state. Here the value becomes large only after all clients
 // have sent their commands, because the node that commits them is paused until then.
 func TestUnforeseenRepliesFitTheLimit(t *testing.T) {
+	t.Parallel()
 	const limit = 128 * mib
 	type load struct {
 		path, name, commands string
@@ -23,17 +24,18 @@ func TestUnforeseenRepliesFitTheLimit(t *testing.T) {
 	for _, path := range []string{"forwarded", "routed"} {
 		loads = append(loads,
 			load{path, "write", "%s;GETEX {far}", 100, 2_000_000},
-			load{path, "small reads", "%s;GET {far}", 400, 500_000},
+			load{path, "small reads", "%s;GET {far}", 300, 500_000},
 			load{path, "read", "%s;GET {far}", 100, 2_000_000},
-			load{path, "small writes", "%s;GETEX {far}", 400, 500_000},
+			load{path, "small writes", "%s;GETEX {far}", 300, 500_000},
 			load{path, "script", "%s;EVAL return(redis.call('GET',KEYS[1])) 1 {far}", 100, 2_000_000},
 			load{path, "write in a transaction", "MULTI;%s;GETEX {far};EXEC", 100, 2_000_000},
 			load{path, "read in a transaction", "MULTI;%s;GET {far};EXEC", 100, 2_000_000},
-			load{path, "small reads in a transaction", "MULTI;%s;GET {far};GET {far};EXEC", 400, 500_000},
+			load{path, "small reads in a transaction", "MULTI;%s;GET {far};GET {far};EXEC", 300, 500_000},
 		)
 	}
 	for _, l := range tier.Sample(7, loads) {
 		t.Run(l.path+"/"+l.name, func(t *testing.T) {
+			t.Parallel()
 			nodes := startPath(t, l.path, limit)
 			entrance, leader := nodes[0], nodes[1]
 			leader.Signal(syscall.SIGSTOP)

@@ -15,6 +15,7 @@ import (
 // A node follows memory.high while it runs. In a mount namespace of its own, it sees a cgroup that
 // consists of ordinary files, so the test works whatever cgroups the machine has.
 func TestLimitFollowsMemoryHigh(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	write := func(name string, text any) {
 		proc.Must(t, os.WriteFile(filepath.Join(dir, "new"), fmt.Appendln(nil, text), 0o700))

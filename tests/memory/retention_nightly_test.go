@@ -14,9 +14,11 @@ import (
 // TestCacheEvictsForScripts loads scripts that take a fifth of the memory into a full cache, in one pipeline. Evicting small
 // values only leaves holes in the heap, which scripts cannot use, so that cache may refuse some.
 func TestCacheEvictsForScripts(t *testing.T) {
+	t.Parallel()
 	const limit, scripts, small, large = 256 * mib, 300, 1000, 64 << 10
 	for _, size := range []int{large, small} {
 		t.Run(strconv.Itoa(size), func(t *testing.T) {
+			t.Parallel()
 			n := limitedNode(t, "node1", limit, "--maxmemory-policy", "allkeys-lru").Start().WaitReady(proc.Timeout)
 			l := newLoad(t, n)
 			for key := 0; infoField(t, n, "stats", "evicted_keys") == 0; {

@@ -15,6 +15,7 @@ import (
 
 // TestSmallCallsAddUp sends a full node small commands, each of which leaves a word of 32 KiB behind.
 func TestSmallCallsAddUp(t *testing.T) {
+	t.Parallel()
 	const limit, wordSize, calls, maxRefused = 128 * mib, 32 << 10, 1500, 300
 	tests := []struct{ name, first, call string }{
 		{"subscriptions", "PING", "SUBSCRIBE WORD"},
@@ -26,6 +27,7 @@ func TestSmallCallsAddUp(t *testing.T) {
 	}
 	for _, tt := range tests[:tier.Size(2, len(tests))] {
 		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
 			n := limitedNode(t, "node1", limit).Start().WaitReady(proc.Timeout)
 			n.MustDo("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
 			var sessions [8]string

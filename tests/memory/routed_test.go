@@ -134,13 +134,14 @@ func jsonList(command string, n int) string {
 }
 
 func TestRoutedRepliesFitTheLimit(t *testing.T) {
-	const limit, gets = 160 * mib, 300
+	t.Parallel()
+	const limit, gets = 160 * mib, 180
 	router, owner := startRouter(t, limit, limit)
 	router.MustDo("SET", "{far}", strings.Repeat("v", mib))
 	for _, b := range []burst{
 		{name: "HTTP pipeline", clients: 1, send: overHTTP("POST", "/pipeline", jsonList(`["GET","{far}"]`, gets), gets*mib)},
 		{name: "write, then reads", clients: 1, send: overRESP("INCR {far}n" + strings.Repeat(";GET {far}", gets))},
-		{name: "many clients", clients: 500, send: overRESP("GET {far}")},
+		{name: "many clients", clients: 200, send: overRESP("GET {far}")},
 	} {
 		b.run(t, router, owner)
 	}

@@ -85,6 +85,7 @@ func (n *searchNode) writeWhileBuilding(write func()) {
 }
 
 func TestManyIndexesOnOnePrefix(t *testing.T) {
+	t.Parallel()
 	const indexes, keys = 20, 100_000
 	n := startSearchNode(t, "--maxmemory", "100mb")
 	for i := range indexes {
@@ -106,9 +107,11 @@ func TestManyIndexesOnOnePrefix(t *testing.T) {
 }
 
 func TestDataDoesNotTakeTheRoomOfARebuild(t *testing.T) {
+	t.Parallel()
 	const documents = 22_000
 	for _, rebuild := range [][]any{{"FT.ALTER", "i", "SCHEMA", "ADD", "n", "NUMERIC"}, {"FT.SYNUPDATE", "i", "g", "a", "b"}, {"restart"}} {
 		t.Run(rebuild[0].(string), func(t *testing.T) {
+			t.Parallel()
 			n := startSearchNode(t)
 			n.MustDo("FT.CREATE", "i", "PREFIX", 1, "d:", "SCHEMA", "t", "TAG")
 			const script = `for i = ARGV[1], ARGV[1] + 999 do local tags = {}
@@ -136,6 +139,7 @@ func TestDataDoesNotTakeTheRoomOfARebuild(t *testing.T) {
 }
 
 func TestCursorOverAllDocuments(t *testing.T) {
+	t.Parallel()
 	n := startSearchNode(t)
 	n.MustDo("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC")
 	for from := 0; from < 21_000; from += 1000 {
@@ -147,6 +151,7 @@ func TestCursorOverAllDocuments(t *testing.T) {
 
 // A thousand tenants fill a node with large scripts. It then goes through restarts, FT.ALTER and more scripts.
 func TestThousandIndexesOnAFullNode(t *testing.T) {
+	t.Parallel()
 	const tenants, rounds = 1000, 3
 	n, start := startSearchNode(t), time.Now()
 	for i := range tenants {
@@ -208,6 +213,7 @@ func TestThousandIndexesOnAFullNode(t *testing.T) {
 
 // Consecutive scripts leave the indexer few views. If it fell behind, the cache would evict for the backlog, and so add to it.
 func TestIndexedCacheKeepsItsSizeUnderScripts(t *testing.T) {
+	t.Parallel()
 	const batch = 4000
 	n := startSearchNode(t, "--maxmemory-policy", "allkeys-lru")
 	n.MustDo("FT.CREATE", "i", "PREFIX", 1, "d:", "SCHEMA", "n", "NUMERIC", "g", "TAG")
@@ -227,6 +233,7 @@ func TestIndexedCacheKeepsItsSizeUnderScripts(t *testing.T) {
 
 // The data of one script may fit although its indexes do not.
 func TestNodeSurvivesAScriptThatOutgrowsItsIndexes(t *testing.T) {
+	t.Parallel()
 	const tenants, documents = 100, 4000
 	n := startSearchNode(t)
 	n.MustDo("FT.CREATE", "bystander", "PREFIX", 1, "b:", "SCHEMA", "n", "NUMERIC")

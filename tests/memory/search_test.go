@@ -21,6 +21,7 @@ func copiesOfField(n int) []any {
 }
 
 func TestIndexThatCannotFitIsRefused(t *testing.T) {
+	t.Parallel()
 	node := proc.StartClusterOf(t, limitedNode(t, "node1", 160*mib)).Leader()
 	node.MustDo("EVAL", "for i = 1, 10000 do redis.call('HSET', i, 't', i .. ARGV[1]) end return 1", 0, strings.Repeat("x", 60))
 	create := append([]any{"FT.CREATE", "i"}, copiesOfField(200)...)
@@ -32,6 +33,7 @@ func TestIndexThatCannotFitIsRefused(t *testing.T) {
 }
 
 func TestIndexMustFitInEveryGroup(t *testing.T) {
+	t.Parallel()
 	s := proc.ShardedOf(t, proc.StartCluster(t, 1))
 	s.Groups["g2"] = proc.StartClusterOf(t, limitedNode(t, "node1", 160*mib, "--group", "g2"))
 	g2 := s.Groups["g2"].Leader()
@@ -46,6 +48,7 @@ func TestIndexMustFitInEveryGroup(t *testing.T) {
 
 // One document can take far more memory in an index than in the keyspace.
 func TestLargeDocumentCostsOnlyItself(t *testing.T) {
+	t.Parallel()
 	var words strings.Builder
 	for i := int64(0); words.Len() < 4*mib; i++ {
 		words.WriteString(strconv.FormatInt(i, 36) + ",")

@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // longTimeout bounds a single command.
@@ -28,8 +29,7 @@ type run struct {
 	*proc.Cluster
 	t           *testing.T
 	data, limit int64
-	network     string
-	flags       []string // if set, they replace --maxmemory and --network
+	flags       []string // if set, they replace --maxmemory
 	leader      *proc.Node
 	term        int64
 	load        *load
@@ -38,7 +38,8 @@ type run struct {
 // With data at 70% of a hard memory limit, no node is killed and leadership does not change. At the
 // default size, a node's fixed overhead makes the share smaller.
 func TestSeventyPercent(t *testing.T) {
-	r := &run{t: t, data: int64(proc.EnvInt(t, sizeEnv, 64)) * mib, network: network()}
+	t.Parallel()
+	r := &run{t: t, data: int64(proc.EnvInt(t, sizeEnv, tier.Size(32, 64))) * mib}
 	r.limit = recommendedLimit(r.data)
 	r.start()
 
@@ -71,16 +72,11 @@ func (r *run) newNode(id string) *proc.Node {
 	if r.flags != nil {
 		return limitedNode(r.t, id, r.limit, slices.Clone(r.flags)...)
 	}
-	return limitedNode(r.t, id, r.limit, "--maxmemory", fmt.Sprint(r.data), "--network", r.network)
-}
-
-// network returns the default --network if the size is set, as it is for a run on a quiet machine.
-// Otherwise other tests share the CPUs, and must not cause an election.
-func network() string {
-	if os.Getenv(sizeEnv) != "" {
-		return "lan"
+	n := limitedNode(r.t, id, r.limit, "--maxmemory", fmt.Sprint(r.data))
+	if os.Getenv(sizeEnv) != "" { // a run on a quiet machine
+		n.Flags = append(n.Flags, proc.ShortTimeouts...)
 	}
-	return "wan"
+	return n
 }
 
 func (r *run) status(n *proc.Node) *proc.Status {

@@ -4,30 +4,50 @@ package memory
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
+// A shape returns the command that creates a key.
+type shape func(l *load, key string) []any
+
+// addShape sends one pipeline that creates keys.
+func (l *load) addShape(t *testing.T, s shape) {
+	t.Helper()
+	pipe := l.client.Pipeline()
+	for range keysPerFill {
+		pipe.Do(t.Context(), s(l, fmt.Sprint("u:", l.keys))...)
+		l.keys++
+	}
+	proc.Must(t, l.exec(t.Context(), pipe))
+}
+
 func expiringString(l *load, key string) []any { return []any{"SET", key, l.slice(300), "EX", 86400} }
 
 var shapes = []struct {
-	name string
+	name, mode string
 	shape
 }{
-	{"hashes", smallHash},
-	{"zsets", func(l *load, key string) []any { return []any{"ZADD", key, 1, "a", 2, l.slice(70)} }},
-	{"lists", func(l *load, key string) []any { return []any{"RPUSH", key, "a", l.slice(70), l.slice(70)} }},
-	{"streams", func(l *load, key string) []any { return []any{"XADD", key, "*", "a", 1, "b", l.slice(70)} }},
-	{"strings", expiringString},
+	{"hashes", "store", smallHash},
+	{"zsets", "cache", func(l *load, key string) []any { return []any{"ZADD", key, 1, "a", 2, l.slice(70)} }},
+	{"lists", "store", func(l *load, key string) []any { return []any{"RPUSH", key, "a", l.slice(70), l.slice(70)} }},
+	{"streams", "store", func(l *load, key string) []any { return []any{"XADD", key, "*", "a", 1, "b", l.slice(70)} }},
+	{"strings", "cache", expiringString},
 }
 
 // Whatever the data looks like, a cluster can be filled to the recommended maxmemory and then to its
 // memory limit, and can load that data again. No node is killed, and a cache rejects no write.
+// The modes treat all shapes alike, so a shape runs in both only if limitEnv is set.
 func TestShapes(t *testing.T) {
 	for _, s := range shapes {
-		for _, mode := range []string{"cache", "store"} {
+		modes := []string{s.mode}
+		if os.Getenv(limitEnv) != "" {
+			modes = []string{"cache", "store"}
+		}
+		for _, mode := range modes {
 			t.Run(s.name+"/"+mode, func(t *testing.T) {
 				r := startShapeRun(t, s.shape, mode == "cache")
 				r.phase("maxmemory", r.fill)
@@ -52,7 +72,7 @@ type shapeRun struct {
 }
 
 func startShapeRun(t *testing.T, s shape, cache bool) *shapeRun {
-	r := &run{t: t, limit: int64(proc.EnvInt(t, limitEnv, 192)) * mib, network: "wan"}
+	r := &run{t: t, limit: int64(proc.EnvInt(t, limitEnv, 192)) * mib}
 	r.data = min(r.limit*7/10, (r.limit-128*mib)*4/5)
 	r.start()
 	if cache {
@@ -105,8 +125,9 @@ func (r *shapeRun) snapshotsUnderLoad() {
 
 // Loading sorts a sorted set by score, which takes temporary memory for each member.
 func TestOneSortedSetLoads(t *testing.T) {
+	t.Parallel()
 	const limit = 512 * mib
-	n := limitedNode(t, "node1", limit, "--network", "wan").Start().WaitReady(proc.Timeout)
+	n := limitedNode(t, "node1", limit).Start().WaitReady(proc.Timeout)
 	l := newLoad(t, n)
 	for member := 0; l.rejected.Load() == 0; {
 		args := []any{"ZADD", "z"}
@@ -124,10 +145,12 @@ func TestOneSortedSetLoads(t *testing.T) {
 
 // Evicted keys leave holes that values of another size cannot use.
 func TestCacheChangesShape(t *testing.T) {
+	t.Parallel()
 	for _, policy := range []string{"allkeys-lru", "allkeys-random"} {
 		t.Run(policy, func(t *testing.T) {
+			t.Parallel()
 			const limit = 256 * mib
-			n := limitedNode(t, "node1", limit, "--network", "wan", "--maxmemory-policy", policy).Start().WaitReady(proc.Timeout)
+			n := limitedNode(t, "node1", limit, "--maxmemory-policy", policy).Start().WaitReady(proc.Timeout)
 			l := newLoad(t, n)
 			for infoField(t, n, "stats", "evicted_keys") == 0 && l.rejected.Load() == 0 {
 				l.addShape(t, smallHash)
@@ -163,9 +186,10 @@ func TestFollowerRestartKeepsTheCache(t *testing.T) {
 
 // A cache evicts at the memory of its smallest voter, and status names that voter and its data.
 func TestCacheWithSmallFollower(t *testing.T) {
+	t.Parallel()
 	const limit = 160 * mib
 	node := func(id string, limit int64) *proc.Node {
-		return limitedNode(t, id, limit, "--network", "wan", "--maxmemory", "90mb", "--maxmemory-policy", "allkeys-lru")
+		return limitedNode(t, id, limit, "--maxmemory", "90mb", "--maxmemory-policy", "allkeys-lru")
 	}
 	c := proc.StartClusterOf(t, node("node1", 4*limit), node("small", limit))
 	leader := c.Leader()

@@ -13,11 +13,12 @@ import (
 
 // A volume of the recommended size holds a fraction of the manual's example through overwrites, but not much more.
 func TestSizingOfDisk(t *testing.T) {
+	t.Parallel()
 	g := readSizingGuide(t)
 	e := g.example()
 	keys := tier.Size(30_000, 100_000)
 	volume := g.disk(float64(keys) * e.size)
-	n := proc.NewNode(t, "node1", "--network", "wan", "--data-tiering", "yes", "--data-tiering-memory", "16mb")
+	n := proc.NewNode(t, "node1", "--data-tiering", "yes", "--data-tiering-memory", "16mb")
 	proc.SmallDisk(t, n, fmt.Sprint("size=", int64(volume)))
 	s := newShapedNode(t, n.Start().WaitReady(proc.Timeout), e.shape)
 	proc.Eventually(t, proc.Timeout, "the node limits the data to its volume", func() error {

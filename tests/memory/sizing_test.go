@@ -121,50 +121,16 @@ func (s *shapedNode) mustRefuse(first, end int) (accepted int) {
 
 func (s *shapedNode) field(name string) float64 { return float64(memoryField(s.t, s.Node, name)) }
 
-// liveHeap returns the size of a node's heap after a garbage collection.
-func liveHeap(t *testing.T, n *proc.Node) float64 {
-	n.MustDo("MEMORY", "PURGE")
-	return float64(memoryField(t, n, "allocator_allocated"))
-}
-
-// residentShapes covers each row of the manual's table. The first integrationShapes run in every tier.
-var residentShapes = []struct {
-	name string
-	keyShape
-}{
-	{"strings with a TTL", keyShape{40, smallCold, stringOf(200), keyTTL}},
-	{"strings with long names", keyShape{200, smallCold, stringOf(200), ""}},
-	{"large hashes", keyShape{40, largeCold, "redis.call('HSET', k, 1, x(400), 2, x(400))", ""}},
-	{"tiny strings", keyShape{16, neverCold, stringOf(100), ""}},
-	{"streams", keyShape{16, paged, repeated(50, "'XADD', k, '*', 'f', x(4000)"), ""}},
-
-	{"strings", keyShape{16, smallCold, stringOf(200), ""}},
-	{"strings with long names and a TTL", keyShape{200, smallCold, stringOf(200), keyTTL}},
-	{"large strings", keyShape{40, largeCold, stringOf(4200), ""}},
-	{"small hashes", keyShape{40, smallCold, repeated(4, "'HSET', k, j, x(60)"), ""}},
-	{"hashes with a long field", keyShape{40, largeCold, repeated(2, "'HSET', k, j, x(70)"), ""}},
-	{"hashes with a TTL on a field", keyShape{40, largeCold, repeated(4, "'HSET', k, j, x(200)"), fieldTTL}},
-	{"sorted sets with a long member", keyShape{40, largeCold, "redis.call('ZADD', k, 1, x(70), 2, x(71))", ""}},
-	{"small documents", keyShape{40, smallCold, `redis.call('JSON.SET', k, '$', '"' .. x(200) .. '"')`, ""}},
-	{"large documents", keyShape{40, largeCold, `redis.call('JSON.SET', k, '$', '"' .. x(1000) .. '"')`, ""}},
-	{"tiny strings with a TTL", keyShape{40, neverCold, stringOf(8), keyTTL}},
-	{"huge hashes", keyShape{16, neverCold, repeated(12_000, "'HSET', k, j, x(92)"), ""}},
-	{"Bloom filters", keyShape{16, neverCold, "redis.call('BF.RESERVE', k, 0.01, 10000)", ""}},
-	{"lists", keyShape{16, paged, repeated(2000, "'RPUSH', k, x(1000)"), ""}},
-	{"time series", keyShape{16, paged, repeated(20_000, "'TS.ADD', k, j * 1000 + j * j % 97, j * 1.2345 % 1"), ""}},
-}
-
-const integrationShapes = 5
-
 // A node with the recommended memory holds a fraction of the manual's example without any OOM, and keeps the working
 // set in memory.
 func TestSizingOfMemory(t *testing.T) {
+	t.Parallel()
 	g := readSizingGuide(t)
 	e := g.example()
 	keys := tier.Size(60_000, 300_000)
 	inUse := int(float64(keys) * e.inUse / e.keys)
 	limit := g.memoryLimit(float64(keys)*g.resident(e.shape, e.size), float64(inUse)*e.size)
-	n := limitedNode(t, "node1", int64(limit), "--network", "wan", "--data-tiering", "yes")
+	n := limitedNode(t, "node1", int64(limit), "--data-tiering", "yes")
 	s := newShapedNode(t, n.Start().WaitReady(proc.Timeout), e.shape)
 	if s.size != e.size {
 		t.Errorf("MEMORY USAGE reports %.0f, but the manual says %.0f", s.size, e.size)
@@ -187,6 +153,7 @@ func TestSizingOfMemory(t *testing.T) {
 
 // OOM depends on the memory limit, and not on --data-tiering-memory.
 func TestSizingOfOOM(t *testing.T) {
+	t.Parallel()
 	tests := []struct {
 		name  string
 		limit float64
@@ -202,8 +169,9 @@ func TestSizingOfOOM(t *testing.T) {
 	}
 	for _, test := range tests[:tier.Size(2, len(tests))] {
 		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
 			g := readSizingGuide(t)
-			n := limitedNode(t, "node1", int64(test.limit), "--network", "wan", "--data-tiering", "yes", "--data-tiering-memory", test.flag)
+			n := limitedNode(t, "node1", int64(test.limit), "--data-tiering", "yes", "--data-tiering-memory", test.flag)
 			if n.Binary == "" { // GOMEMLIMIT stands in for the cgroup, of which a node uses less
 				n.Env = append(n.Env, fmt.Sprint("GOMEMLIMIT=", int64(test.limit*0.96)-16*mib))
 			}

@@ -48,7 +48,7 @@ func TestManyTimesTheMemory(t *testing.T) {
 			t.Fatalf("%s has %q, but the shapes are 4k, 1k, list and stream", shapesEnv, name)
 		}
 		t.Run(name, func(t *testing.T) {
-			r := &tieredRun{run: &run{t: t, limit: limit, data: limit * shape.times * percent / 100, flags: []string{"--network", "wan", "--data-tiering", "yes"}}}
+			r := &tieredRun{run: &run{t: t, limit: limit, data: limit * shape.times * percent / 100, flags: []string{"--data-tiering", "yes"}}}
 			r.set, r.file = shape.new(r.data), filepath.Join(t.TempDir(), "backup.rdb")
 			r.Cluster = proc.StartClusterOf(t, r.newNode("node1"), r.newNode("node2"), r.newNode("node3"))
 			t.Logf("%d MiB of values, a limit of %d MiB; the peak is each node's resident size, as a share of the limit", r.data/mib, limit/mib)

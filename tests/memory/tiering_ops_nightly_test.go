@@ -10,6 +10,7 @@ import (
 
 // The new group gets more than its memory, and the old one keeps its copy although its memory is small too.
 func TestSlotsMoveBetweenTieredGroups(t *testing.T) {
+	t.Parallel()
 	home := smallNode(t, "--data-tiering", "yes")
 	s := proc.ShardedOf(t, proc.StartClusterOf(t, home))
 	d := coldData{load: newLoad(t, home), t: t, keys: 240 * mib / 32768, size: 32768}

@@ -17,12 +17,13 @@ import (
 
 // smallNode returns a node that believes it has 128 MiB. The kernel does not enforce that.
 func smallNode(t *testing.T, flags ...string) *proc.Node {
-	n := proc.NewNode(t, "node1", append(flags, "--network", "wan")...)
+	n := proc.NewNode(t, "node1", flags...)
 	n.Env = append(n.Env, fmt.Sprint("GOMEMLIMIT=", 128*mib))
 	return n
 }
 
 func TestTieringCannotBeTurnedOffUntilTheDataFits(t *testing.T) {
+	t.Parallel()
 	n := smallNode(t).Start("--data-tiering", "yes").WaitReady(proc.Timeout)
 	d := coldData{load: newLoad(t, n), t: t, keys: 160 * mib / 32768, size: 32768}
 	d.write(0)

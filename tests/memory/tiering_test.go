@@ -62,9 +62,10 @@ func (d coldData) verify(round int) {
 }
 
 func TestDataLargerThanMemory(t *testing.T) {
-	limit, times := int64(tier.Size(192, 512))*mib, int64(tier.Size(2, 4))
-	n := limitedNode(t, "node1", limit, "--network", "wan", "--data-tiering", "yes").Start().WaitReady(proc.Timeout)
-	d := coldData{load: newLoad(t, n), t: t, keys: int(limit * times / 4096), size: 4096}
+	t.Parallel()
+	limit, size := int64(tier.Size(160, 256))*mib, tier.Size(200, 1024)*mib
+	n := limitedNode(t, "node1", limit, "--data-tiering", "yes").Start().WaitReady(proc.Timeout)
+	d := coldData{load: newLoad(t, n), t: t, keys: size / 4096, size: 4096}
 	d.write(0)
 	d.write(1)
 	d.verify(1)
@@ -82,6 +83,7 @@ func TestDataLargerThanMemory(t *testing.T) {
 }
 
 func TestDamagedColdFileEndsTheNode(t *testing.T) {
+	t.Parallel()
 	n := proc.NewNode(t, "node1", "--data-tiering", "yes", "--data-tiering-memory", "1").Start().WaitReady(proc.Timeout)
 	d := coldData{load: newLoad(t, n), t: t, keys: 100, size: 1000}
 	d.write(0)
@@ -107,6 +109,7 @@ func TestDamagedColdFileEndsTheNode(t *testing.T) {
 }
 
 func TestEmptyNodeWithTieringCanJoin(t *testing.T) {
+	t.Parallel()
 	first := proc.NewNode(t, "node1", "--data-tiering", "yes").Start().WaitReady(proc.Timeout)
 	second := proc.NewNode(t, "node2", "--data-tiering", "yes").Start().WaitReady(proc.Timeout)
 	first.MustDo("RAFT.JOIN", second.ID, second.Raft)

@@ -20,42 +20,56 @@ func (r *toolRun) discard(n *proc.Node) {
 	proc.Must(r.t, os.RemoveAll(n.Dir))
 }
 
-func TestVerifyAndImportDataLargerThanMemory(t *testing.T) {
-	r, backups, file := newToolRun(t), t.TempDir(), filepath.Join(t.TempDir(), "backup.rdb")
-	source := r.fill("--backup-to", backups)
+// The data passes through every tool.
+func TestToolsOnDataLargerThanMemory(t *testing.T) {
+	t.Parallel()
+	r, archive, file := newToolRun(t), t.TempDir(), filepath.Join(t.TempDir(), "dump.rdb")
+	source := proc.NewNode(t, "source", "--backup-to", archive, "--data-tiering", "yes", "--data-tiering-memory", "64mb")
+	r.data.load = newLoad(t, source.Start().WaitReady(proc.Timeout))
+	r.data.write(0)
 	r.run("keys in", "backup", file, "--node", source.RESP)
+	r.importLive(source)
 	source.Term()
 	r.discard(source)
-	r.run("Verified", "verify", backups, "--max-age", "24h")
-	proc.Must(t, os.RemoveAll(backups))
 
-	n := r.node("target", "--data-tiering", "yes")
-	r.run("Nothing was changed", "restore", file, "--node-id", n.ID, "--data-dir", n.Dir, "--dry-run")
-	r.run("Loaded", "import", file, "--node", n.Start().WaitReady(proc.Timeout).RESP)
-	r.verify(n)
+	r.run("Verified", "verify", archive, "--max-age", "24h")
+	r.restoreAndRollBack(archive)
+	r.restoreFile(file)
+	r.importFile(file)
+	r.loadRedisFile(file)
 }
 
-func TestRedisFileLargerThanMemory(t *testing.T) {
-	r, dir := newToolRun(t), t.TempDir()
-	source := r.fill()
-	r.run("keys in", "backup", filepath.Join(dir, "dump.rdb"), "--node", source.RESP)
-	r.discard(source)
+func (r *toolRun) restoreAndRollBack(archive string) {
+	n := r.node("from-archive")
+	defer r.discard(n)
+	r.run("--data-tiering yes", "restore", archive, "--node-id", n.ID, "--data-dir", n.Dir)
+	r.rollBack(n.Start("--data-tiering", "yes").WaitReady(longTimeout))
+	r.verify(n.Start("--data-tiering", "yes").WaitReady(longTimeout))
+	r.run("keys in", "backup", os.DevNull, "--node", n.RESP)
+}
 
-	n := r.node("dropin", "--dir", dir, "--dbfilename", "dump.rdb", "--redis-files", "yes")
-	if n.Env == nil { // the kernel enforces the limit
-		wantAdvice(t, n, "start with --data-tiering yes")
-	}
+func (r *toolRun) restoreFile(file string) {
+	n := r.node("from-file")
+	defer r.discard(n)
+	r.run("Nothing was changed", "restore", file, "--node-id", n.ID, "--data-dir", n.Dir, "--dry-run")
+	r.run("--data-tiering yes", "restore", file, "--node-id", n.ID, "--data-dir", n.Dir)
+	wantAdvice(r.t, n, "start the node with --data-tiering yes")
 	r.verify(n.Start("--data-tiering", "yes").WaitReady(longTimeout))
 }
 
-func TestNodeThatCannotHoldItsDataNamesTheFlag(t *testing.T) {
-	r, file := newToolRun(t), filepath.Join(t.TempDir(), "backup.rdb")
-	source := r.fill()
-	r.run("keys in", "backup", file, "--node", source.RESP)
-	r.discard(source)
-	n := r.node("restored")
-	r.run("--data-tiering yes", "restore", file, "--node-id", n.ID, "--data-dir", n.Dir)
-	wantAdvice(t, n, "start the node with --data-tiering yes")
+func (r *toolRun) importFile(file string) {
+	n := r.node("target", "--data-tiering", "yes").Start().WaitReady(proc.Timeout)
+	defer r.discard(n)
+	r.run("Loaded", "import", file, "--node", n.RESP)
+	r.verify(n)
+}
+
+func (r *toolRun) loadRedisFile(file string) {
+	n := r.node("dropin", "--dir", filepath.Dir(file), "--dbfilename", filepath.Base(file), "--redis-files", "yes")
+	defer r.discard(n)
+	if n.Env == nil { // the kernel enforces the limit
+		wantAdvice(r.t, n, "start with --data-tiering yes")
+	}
 	r.verify(n.Start("--data-tiering", "yes").WaitReady(longTimeout))
 }
 
@@ -72,9 +86,9 @@ func wantAdvice(t *testing.T, n *proc.Node, text string) {
 	n.Kill()
 }
 
-func TestLiveImportOfDataLargerThanMemory(t *testing.T) {
-	r := newToolRun(t)
-	source, n := r.fill(), r.node("target", "--data-tiering", "yes").Start().WaitReady(proc.Timeout)
+func (r *toolRun) importLive(source *proc.Node) {
+	t, n := r.t, r.node("live-target", "--data-tiering", "yes").Start().WaitReady(proc.Timeout)
+	defer r.discard(n)
 	live := exec.CommandContext(t.Context(), cmp.Or(r.tool.Binary, proc.Build(t)), "import", "redis://"+source.RESP, "--node", n.RESP)
 	live.Env = append(proc.Environ(), r.tool.Env...)
 	importer := proc.Process{Name: "import", LogPath: filepath.Join(t.TempDir(), "log")}

@@ -40,9 +40,10 @@ func (r *toolRun) verifyQueues(n *proc.Node) {
 
 // The list and the stream each exceed the memory.
 func TestToolsOnQueuesLargerThanMemory(t *testing.T) {
+	t.Parallel()
 	r, file := newToolRun(t), filepath.Join(t.TempDir(), "backup.rdb")
 	source := r.node("source", "--data-tiering", "yes").Start().WaitReady(proc.Timeout)
-	r.data.load, r.data.keys = newLoad(t, source), r.data.keys/2
+	r.data.load, r.data.keys = newLoad(t, source), r.data.keys*3/4
 	d, ignore := r.data, func(redis.Cmder, int) {}
 	d.each(func(pipe redis.Pipeliner, i int) { pipe.RPush(t.Context(), "list", d.value(i, 0)) }, ignore)
 	d.each(func(pipe redis.Pipeliner, i int) { pipe.Do(t.Context(), "XADD", "stream", i+1, "f", d.value(i, 1)) }, ignore)

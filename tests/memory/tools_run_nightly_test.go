@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
-	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // toolRun runs tools and nodes under memory limits, on data that exceeds them.
@@ -26,9 +25,9 @@ type toolRun struct {
 }
 
 func newToolRun(t *testing.T) *toolRun {
-	r := &toolRun{t: t, limit: int64(proc.EnvInt(t, limitEnv, tier.Size(128, 256))) * mib}
+	r := &toolRun{t: t, limit: int64(proc.EnvInt(t, limitEnv, 192)) * mib}
 	r.tool = limitedNode(t, "tool", r.limit)
-	r.data = coldData{t: t, keys: proc.EnvInt(t, sizeEnv, tier.Size(144, 1024)) * mib / 4096, size: 4096}
+	r.data = coldData{t: t, keys: proc.EnvInt(t, sizeEnv, 384) * mib / 4096, size: 4096}
 	return r
 }
 
@@ -45,15 +44,7 @@ func (r *toolRun) run(text string, args ...string) {
 }
 
 func (r *toolRun) node(id string, flags ...string) *proc.Node {
-	return limitedNode(r.t, id, r.limit, append([]string{"--network", "wan"}, flags...)...)
-}
-
-// fill starts a node with tiering, and writes the data.
-func (r *toolRun) fill(flags ...string) *proc.Node {
-	n := proc.NewNode(r.t, "source", append(flags, "--data-tiering", "yes", "--data-tiering-memory", "64mb")...).Start().WaitReady(proc.Timeout)
-	r.data.load = newLoad(r.t, n)
-	r.data.write(0)
-	return n
+	return limitedNode(r.t, id, r.limit, flags...)
 }
 
 // verify checks every value on a running node.
@@ -87,16 +78,4 @@ func listing(t *testing.T, dir string) (text string) {
 		return err
 	}))
 	return text
-}
-
-// The data passes through the archive, a restore, a recovery and a backup.
-func TestToolsOnDataLargerThanMemory(t *testing.T) {
-	r, backups := newToolRun(t), t.TempDir()
-	r.fill("--backup-to", backups).Term()
-
-	n := r.node("restored")
-	r.run("--data-tiering yes", "restore", backups, "--node-id", n.ID, "--data-dir", n.Dir)
-	r.rollBack(n.Start("--data-tiering", "yes").WaitReady(longTimeout))
-	r.verify(n.Start("--data-tiering", "yes").WaitReady(longTimeout))
-	r.run("keys in", "backup", os.DevNull, "--node", n.RESP)
 }

@@ -29,6 +29,7 @@ func besideNode(t *testing.T, limit int64, keys, size int) (r *toolRun, archive 
 }
 
 func TestToolsSpillBesideNode(t *testing.T) {
+	t.Parallel()
 	r, archive := besideNode(t, 256*mib, 92_000, 1000)
 	r.run("Verified.", "verify", archive)
 	r.run("keys", "restore", archive, "--node", r.tool.RESP, "--prefix", "key:", "--replace")
@@ -37,6 +38,7 @@ func TestToolsSpillBesideNode(t *testing.T) {
 
 // Short values cannot spill, so the tool needs about as much memory as the node.
 func TestToolsRefuseBesideNode(t *testing.T) {
+	t.Parallel()
 	r, archive := besideNode(t, 128*mib, 400_000, 100)
 	cmd := exec.CommandContext(t.Context(), cmp.Or(r.tool.Binary, proc.Build(t)), "verify", archive)
 	cmd.Env = append(proc.Environ(), r.tool.Env...)

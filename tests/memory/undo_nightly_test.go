@@ -15,6 +15,7 @@ const sessions = 270_000
 // A script that touches every key of a full store completes, unless the old values do not fit. A snapshot
 // that would keep them too gives way.
 func TestScriptOverAllKeys(t *testing.T) {
+	t.Parallel()
 	const limit = 512 * mib
 	run := func(t *testing.T, n *proc.Node, call, want string) {
 		_, _ = n.Do("BGSAVE") // it fails if a snapshot is running already
@@ -39,6 +40,7 @@ func TestScriptOverAllKeys(t *testing.T) {
 
 // One command of a transaction may delete more than the undo log can hold.
 func TestTransactionThatDeletesAllKeys(t *testing.T) {
+	t.Parallel()
 	const limit = 512 * mib
 	keys := make([]string, sessions)
 	for i := range keys {
@@ -49,6 +51,7 @@ func TestTransactionThatDeletesAllKeys(t *testing.T) {
 		left       int64
 	}{{"INCR", "memory_capacity", sessions}, {"DEL", "<nil>", 0}} {
 		t.Run("before "+tt.next, func(t *testing.T) {
+			t.Parallel()
 			n := sessionStore(t, limit)
 			var err error
 			proc.Eventually(t, 3*proc.Timeout, "memory for the request", func() error {

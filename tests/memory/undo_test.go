@@ -12,6 +12,7 @@ import (
 
 // An empty node cannot know yet how much more than their size small hashes take.
 func TestScriptThatFillsANode(t *testing.T) {
+	t.Parallel()
 	const limit = 192 * mib
 	n := proc.StartClusterOf(t, limitedNode(t, "node1", limit)).Leader()
 	_, err := n.Do("EVAL", "for i = 1, 1e6 do redis.call('HSET', i, 'a', 1, 'b', ARGV[1]) end", 0, strings.Repeat("x", 70))

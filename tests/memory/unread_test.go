@@ -17,6 +17,7 @@ import (
 
 // The replies that clients leave unread may take the node's spare memory, but no more.
 func TestUnreadRepliesFitTheLimit(t *testing.T) {
+	t.Parallel()
 	const limit, size, largeSize = 200 * mib, 10_000, 100_000
 	node := proc.StartClusterOf(t, limitedNode(t, "node1", limit)).Leader()
 	value := strings.Repeat("v", size)

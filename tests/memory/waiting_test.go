@@ -15,6 +15,7 @@ import (
 
 // Commands below 1 MiB take turns instead. A client that has had its turn must not keep its buffer until the next.
 func TestPipelinesOfMediumCommandsTakeTurns(t *testing.T) {
+	t.Parallel()
 	const clients, commands = 200, 3
 	node := proc.StartClusterOf(t, limitedNode(t, "node1", 256*mib)).Leader()
 	pipeline := strings.Repeat(respclient.Encode("SET", "k", strings.Repeat("v", 600_000)), commands)
@@ -32,6 +33,7 @@ func TestPipelinesOfMediumCommandsTakeTurns(t *testing.T) {
 
 // Together the requests exceed what the node has for them, but each fits once others have finished.
 func TestLargeRequestsTakeTurns(t *testing.T) {
+	t.Parallel()
 	const limit = 200 * mib
 	node := proc.StartClusterOf(t, limitedNode(t, "node1", limit)).Leader()
 	value := strings.Repeat("v", 4*mib)
@@ -73,6 +75,7 @@ func TestLargeRequestsTakeTurns(t *testing.T) {
 // A routed command holds its memory while the router sends a copy to a session, where it needs memory again. That
 // session is in another group, or on the same node if the command was split.
 func TestLargeRoutedCommandsTakeTurns(t *testing.T) {
+	t.Parallel()
 	const limit, clients = 200 * mib, 20
 	router, owner := startRouter(t, limit, limit)
 	half := strings.Repeat("v", 2*mib)
