@@ -181,7 +181,7 @@ func start(t *testing.T, size int) ([]*proc.Node, *proc.Node) {
 		})
 		return []*proc.Node{n}, n
 	}
-	c := proc.StartCluster(t, size, slowElections...)
+	c := proc.StartCluster(t, size)
 	return c.Nodes, c.Leader()
 }
 
@@ -287,7 +287,7 @@ func contents(t *testing.T, dir string) (list []string) {
 // with all data.
 func TestCorruptionWhileRunning(t *testing.T) {
 	t.Parallel()
-	c := proc.StartCluster(t, 3, slowElections...)
+	c := proc.StartCluster(t, 3)
 	away := c.Follower()
 	away.Kill()
 	keys := proc.Fill(t, c.Leader().Client(), "spoil-this-key-", 50)

@@ -62,7 +62,7 @@ func TestNoPlaintext(t *testing.T) {
 	dirs := []string{tmp, backups}
 	var nodes []*proc.Node
 	for i := range 3 {
-		n := proc.NewNode(t, fmt.Sprint("node", i+1), slices.Concat(keyFlags(t, key), slowElections, []string{"--backup-to", backups, "--backup-every", "1s"})...)
+		n := proc.NewNode(t, fmt.Sprint("node", i+1), slices.Concat(keyFlags(t, key), []string{"--backup-to", backups, "--backup-every", "1s"})...)
 		n.Env = []string{"TMPDIR=" + tmp}
 		nodes, dirs = append(nodes, n), append(dirs, n.Dir)
 	}
@@ -79,12 +79,12 @@ func TestNoPlaintext(t *testing.T) {
 	for _, n := range nodes {
 		c.WaitCaughtUp(n)
 	}
-	proc.Eventually(t, proc.Timeout, "the archive has the last write", func() error {
+	proc.Eventually(t, proc.Timeout, "the archive has the last write", proc.WithBackoff(func() error {
 		if out, _ := raftkv(t, append([]string{"log", "--archive", backups}, withKey...)...); !strings.Contains(out, marker+"late99") {
 			return errors.New(lastLine(out))
 		}
 		return nil
-	})
+	}))
 	saved, _ := filepath.Glob(filepath.Join(backups, "*.rdb*"))
 	proc.Eventually(t, proc.Timeout, "another scheduled backup", func() error {
 		if now, _ := filepath.Glob(filepath.Join(backups, "*.rdb*")); slices.Equal(now, saved) {

@@ -52,7 +52,8 @@ func TestUsersAndSettingsChangeOnFullDisk(t *testing.T) {
 	}
 }
 
-func TestFullHomeGroupLendsSessions(t *testing.T) {
+// A full home group still lends sessions, and refuses the changes that concern all groups.
+func TestFullHomeGroup(t *testing.T) {
 	t.Parallel()
 	groups := proc.StartSharded(t, 2, 1)
 	home := groups.Home.Nodes[0]
@@ -61,12 +62,6 @@ func TestFullHomeGroupLendsSessions(t *testing.T) {
 	if got, err := groups.Groups["g2"].Nodes[0].Do("RAFT.ONCE", session, 1, "INCR", otherKey); got != int64(1) {
 		t.Errorf("RAFT.ONCE in a group with space: got %v (%v), want 1", got, err)
 	}
-}
-
-func TestFullHomeGroupAnswersMISCONF(t *testing.T) {
-	t.Parallel()
-	groups := proc.StartSharded(t, 2, 1)
-	restartBelowReserve(t, groups.Home.Nodes[0], homeKey)
 	for name, group := range groups.Groups {
 		library := "#!lua name=lib\nredis.register_function('f', function() return 1 end)"
 		if _, err := group.Nodes[0].Do("FUNCTION", "LOAD", library); !isDiskFull(err) {
@@ -110,7 +105,7 @@ func TestMovingSlotsWithoutSpaceForSnapshot(t *testing.T) {
 		c.Nodes[0].MustDo("RAFT.SNAPSHOT")
 		leaveFree(t, c.Nodes[0], 24<<20)
 		awaitDiskFull(t, c.Nodes[0], "k0")
-		groups := proc.ShardedOf(t, c.Cluster, "--network=wan")
+		groups := proc.ShardedOf(t, c.Cluster)
 		groups.Add("g2", 1)
 		groups.WaitBalanced()
 		c.addKeys(0, 20)
@@ -121,7 +116,7 @@ func TestMovingSlotsWithoutSpaceForSnapshot(t *testing.T) {
 // testMovingSlotsFreesVolume shards a cluster only after it has filled its disks.
 func testMovingSlotsFreesVolume(t *testing.T, c *volumeCluster) {
 	keys := c.fill(0)
-	groups := proc.ShardedOf(t, c.Cluster, "--network=wan")
+	groups := proc.ShardedOf(t, c.Cluster)
 	groups.Add("g2", 1)
 	groups.WaitBalanced()
 	c.addKeys(keys, keys+keys/2)

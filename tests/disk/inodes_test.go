@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
-	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // Without free inodes the log cannot create a segment. As on a full disk, writes must be rejected
@@ -51,8 +50,9 @@ func TestNoInodes(t *testing.T) {
 		}
 		return nil
 	})
-	for end := time.Now().Add(tier.Size(2*time.Second, 5*time.Second)); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	for range 20 { // through several checks of the disk
 		refused()
+		time.Sleep(100 * time.Millisecond)
 	}
 	if _, err := n.Do("SET", "k", "w"); err == nil || !strings.HasPrefix(err.Error(), "MISCONF") {
 		t.Errorf("a write without inodes: %v, want MISCONF", err)

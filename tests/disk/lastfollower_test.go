@@ -59,7 +59,7 @@ func TestFollowerLacksSpaceForLeadersSnapshot(t *testing.T) {
 // awaitStatus waits until the output of raftkv status has all the given phrases.
 func (c *volumeCluster) awaitStatus(phrases ...string) {
 	c.t.Helper()
-	proc.Eventually(c.t, proc.Timeout, "the status", func() error {
+	proc.Eventually(c.t, proc.Timeout, "the status", proc.WithBackoff(func() error {
 		status := exec.Command(proc.Build(c.t), "status", "--node", c.client.Options().Addr)
 		status.Env = proc.Environ()
 		out, _ := status.CombinedOutput() // the exit status is the verdict
@@ -69,5 +69,5 @@ func (c *volumeCluster) awaitStatus(phrases ...string) {
 			}
 		}
 		return nil
-	})
+	}))
 }

@@ -18,7 +18,7 @@ import (
 // and the other two nodes must elect a leader and keep all acknowledged writes.
 func TestDataDirGone(t *testing.T) {
 	t.Parallel()
-	c := proc.StartCluster(t, 3, slowElections...)
+	c := proc.StartCluster(t, 3)
 	for _, how := range []struct {
 		name string
 		do   func(dir string) error
@@ -74,7 +74,7 @@ func TestDataDirGone(t *testing.T) {
 			}
 		}
 		if how.name == "removed" { // start a new cluster: two nodes cannot lose another
-			c = proc.StartCluster(t, 3, slowElections...)
+			c = proc.StartCluster(t, 3)
 		}
 	}
 }

@@ -16,9 +16,6 @@ import (
 
 var ctx = context.Background()
 
-// slowElections keeps a one-second stall from triggering an election.
-var slowElections = []string{"--network", "wan"}
-
 func TestMain(m *testing.M) {
 	tmpdir.UseDisk()
 	os.Exit(proc.Main(m))

@@ -21,7 +21,7 @@ import (
 // disrupting the new cluster.
 func TestRecover(t *testing.T) {
 	t.Parallel()
-	c := proc.StartCluster(t, 3, slowElections...)
+	c := proc.StartCluster(t, 3)
 	keys := proc.Fill(t, c.Leader().Client(), "early", 300)
 	c.Leader().MustDo("RAFT.SNAPSHOT")
 	keys = append(keys, proc.Fill(t, c.Leader().Client(), "late", 300)...)
@@ -79,7 +79,7 @@ func TestRecover(t *testing.T) {
 		t.Errorf("recover once more: status %d, %q", status, out)
 	}
 
-	survivor.Flags = slowElections
+	survivor.Flags = nil
 	survivor.Start().WaitReady(proc.Timeout)
 	proc.WantKeys(t, []*proc.Node{survivor}, keys)
 	if got, err := survivor.Do("GET", "only-there"); err != redis.Nil {
@@ -87,7 +87,7 @@ func TestRecover(t *testing.T) {
 	}
 	r := proc.ClusterOf(t, survivor)
 	for _, id := range []string{"fresh1", "fresh2"} {
-		fresh := proc.NewNode(t, id, slowElections...).Start().WaitReady(proc.Timeout)
+		fresh := proc.NewNode(t, id).Start().WaitReady(proc.Timeout)
 		r.Leader().MustDo("RAFT.JOIN", id, fresh.Raft)
 		r.Add(fresh)
 	}

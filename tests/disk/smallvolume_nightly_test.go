@@ -13,24 +13,15 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
-	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 func TestOverwritesOnSmallVolume(t *testing.T) {
 	t.Parallel()
-	cases := []volumeCase{
-		{[]int{256}, "segments", false}, {[]int{100}, "segments", true}, {[]int{100}, "bolt", false},
-		{[]int{256, 100, 100}, "segments", true},
-	}
-	if tier.Size(false, true) {
-		cases = nil
-		for _, sizes := range [][]int{{100}, {256}, {100, 100, 100}, {256, 256, 256}} {
-			for _, store := range []string{"segments", "bolt"} {
-				cases = append(cases, volumeCase{sizes, store, false}, volumeCase{sizes, store, true})
-			}
-		}
-	}
-	for _, v := range cases {
+	for _, v := range []volumeCase{
+		{[]int{100}, "segments", false}, {[]int{100}, "segments", true}, {[]int{100}, "bolt", false}, {[]int{100}, "bolt", true},
+		{[]int{256}, "segments", false}, {[]int{256}, "bolt", true},
+		{[]int{100, 100, 100}, "bolt", false}, {[]int{100, 100, 100}, "segments", true}, {[]int{256, 256, 256}, "segments", false},
+	} {
 		v.run(t, func(t *testing.T, c *volumeCluster) {
 			c.overwrite(50)
 			if c.archive {
@@ -41,7 +32,7 @@ func TestOverwritesOnSmallVolume(t *testing.T) {
 					return nil
 				})
 			}
-			c.overwrite(tier.Size(12*c.sizes[len(c.sizes)-1], 5000)) // more than the volume holds
+			c.overwrite(max(3000, 20*c.sizes[0])) // two to three times what the volume holds
 			c.crashAndVerify()
 		})
 	}

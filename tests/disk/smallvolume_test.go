@@ -31,7 +31,7 @@ func (v volumeCase) run(t *testing.T, test func(*testing.T, *volumeCluster)) {
 		t.Parallel()
 		var nodes []*proc.Node
 		for i, size := range v.sizes {
-			n := proc.NewNode(t, fmt.Sprint("node", i+1), "--network=wan", "--follower-mode=forward", "--log-store", v.store)
+			n := proc.NewNode(t, fmt.Sprint("node", i+1), "--follower-mode=forward", "--log-store", v.store)
 			proc.SmallDisk(t, n, fmt.Sprintf("size=%dm", size))
 			if v.archive {
 				n.Flags = append(n.Flags, "--backup-to", filepath.Join(n.Dir, "backups"))
@@ -112,9 +112,17 @@ func leaveFree(t *testing.T, n *proc.Node, bytes int64) string {
 	t.Helper()
 	var volume syscall.Statfs_t
 	proc.Must(t, syscall.Statfs(n.Dir, &volume))
-	path := filepath.Join(n.Dir, "filler")
-	proc.Must(t, os.WriteFile(path, make([]byte, int64(volume.Bavail)*int64(volume.Bsize)-bytes), 0o600))
-	return path
+	return occupy(t, n, int64(volume.Bavail)*int64(volume.Bsize)-bytes)
+}
+
+// occupy takes the given bytes of n's volume with a file, and returns its path.
+func occupy(t *testing.T, n *proc.Node, bytes int64) string {
+	t.Helper()
+	f, err := os.Create(filepath.Join(n.Dir, "filler"))
+	proc.Must(t, err)
+	defer f.Close()
+	proc.Must(t, syscall.Fallocate(int(f.Fd()), 0, 0, bytes))
+	return f.Name()
 }
 
 func (c *volumeCluster) flush() {

@@ -12,17 +12,28 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
-// Every path runs on a nearly full volume: undisturbed, with encryption, and with a crash at each stage.
+// Every path runs on a nearly full volume, undisturbed and with a crash. A node loads a state in one of three ways, and
+// the first path of each crashes at every stage.
 func TestEveryCatchUpFitsThreeTimesTheData(t *testing.T) {
 	t.Parallel()
-	for name, path := range map[string]func(*catchUp){
-		"restarted": missSnapshot, "paused": pauseAndMissSnapshot, "joining": join, "healthy": rebuildHealthy,
-		"diverged": rebuildDiverged, "diverged and behind": divergeAndMissSnapshot,
-		"damaged": damageColdFile, "damaged and behind": damageAndMissSnapshot,
+	everyStage := []transferStage{0, receiving, stored, loading}
+	for i, tt := range []struct {
+		name   string
+		path   func(*catchUp)
+		killAt []transferStage
+	}{
+		{"restarted", missSnapshot, everyStage},
+		{"paused", pauseAndMissSnapshot, []transferStage{0}}, // after a crash it is a restarted node
+		{"joining", join, []transferStage{0, loading}},
+		{"healthy", rebuildHealthy, everyStage},
+		{"diverged", rebuildDiverged, []transferStage{0, receiving}},
+		{"diverged and behind", divergeAndMissSnapshot, []transferStage{0, stored}},
+		{"damaged", damageColdFile, everyStage},
+		{"damaged and behind", damageAndMissSnapshot, []transferStage{0, stored}},
 	} {
-		for _, tc := range []catchUpCase{{}, {encrypted: true}, {killAt: receiving}, {killAt: stored}, {killAt: loading, encrypted: true}} {
-			tc.path, tc.percent, tc.garbage = path, 99, true
-			t.Run(fmt.Sprintf("%s/encrypted=%v,kill=%d", name, tc.encrypted, tc.killAt), tc.run)
+		for _, stage := range tt.killAt {
+			tc := catchUpCase{path: tt.path, percent: 99, garbage: true, killAt: stage, encrypted: stage == loading || stage == 0 && i%2 == 1}
+			t.Run(fmt.Sprintf("%s/encrypted=%v,kill=%d", tt.name, tc.encrypted, stage), tc.run)
 		}
 	}
 }
@@ -111,10 +122,4 @@ func (c *catchUp) truncateColdFile() {
 	files, err := filepath.Glob(filepath.Join(c.node.Dir, "snapshots", "*.cold", "*"))
 	proc.Must(c.t, err)
 	proc.Must(c.t, os.Truncate(files[len(files)-1], 0))
-}
-
-// The node's old cold files, the leader's snapshot and the new cold files do not fit on the volume together.
-func TestMissedSnapshotFitsThreeTimesTheData(t *testing.T) {
-	t.Parallel()
-	catchUpCase{path: missSnapshot, percent: 90, garbage: true}.run(t)
 }

@@ -85,7 +85,7 @@ func (tc catchUpCase) start(t *testing.T) *catchUp {
 }
 
 func (tc catchUpCase) newNode(t *testing.T, id string) *proc.Node {
-	n := proc.NewNode(t, id, "--network=wan", "--follower-mode=forward", "--data-tiering", "yes", "--data-tiering-memory", "1mb")
+	n := proc.NewNode(t, id, "--follower-mode=forward", "--data-tiering", "yes", "--data-tiering-memory", "1mb")
 	if tc.encrypted {
 		n.Flags = append(n.Flags, keyFlags(t, keys.New(t))...)
 	}
@@ -129,7 +129,7 @@ func (c *catchUp) rebuild() error {
 // transfer starts or resumes the node, runs request if that is set, and waits until the node has the state.
 func (c *catchUp) transfer(request func() error) {
 	if c.filler > 0 {
-		proc.Must(c.t, os.WriteFile(filepath.Join(c.node.Dir, "filler"), make([]byte, catchUpCapacity/100*c.filler), 0o600))
+		occupy(c.t, c.node, int64(catchUpCapacity/100*c.filler))
 	}
 	defer c.watch()()
 	if c.node.Running() {

@@ -17,8 +17,8 @@ import (
 func TestRebuildFreesDamagedColdFiles(t *testing.T) {
 	t.Parallel()
 	const keys, room = 300, 52 << 20
-	other := proc.NewNode(t, "node1", "--network=wan")
-	n := proc.NewNode(t, "node2", "--network=wan", "--data-tiering", "yes", "--data-tiering-memory", "1")
+	other := proc.NewNode(t, "node1")
+	n := proc.NewNode(t, "node2", "--data-tiering", "yes", "--data-tiering-memory", "1")
 	proc.SmallDisk(t, n, "size=200m")
 	c := proc.StartClusterOf(t, other, n)
 	client, value := c.Client(), strings.Repeat("v", valueSize)

@@ -15,14 +15,14 @@ import (
 func crowdedVolumes(t *testing.T, count int) *volumeCluster {
 	var nodes []*proc.Node
 	for i := range count {
-		n := proc.NewNode(t, fmt.Sprint("node", i+1), "--network=wan", "--follower-mode=forward",
+		n := proc.NewNode(t, fmt.Sprint("node", i+1), "--follower-mode=forward",
 			"--data-tiering", "yes", "--data-tiering-memory", "2mb")
 		proc.SmallDisk(t, n, "size=200m")
 		nodes = append(nodes, n)
 	}
 	c := &volumeCluster{Cluster: proc.StartClusterOf(t, nodes...), t: t, acked: map[string]string{}}
 	for _, n := range nodes {
-		proc.Must(t, os.WriteFile(filepath.Join(n.Dir, "filler"), make([]byte, 120<<20), 0o600))
+		occupy(t, n, 120<<20)
 	}
 	c.connect(c.Leader())
 	return c
@@ -49,7 +49,7 @@ func TestDeletesReclaimColdFilesAcrossFailover(t *testing.T) {
 func TestDeletesReclaimColdFilesAcrossSlotMove(t *testing.T) {
 	t.Parallel()
 	c := crowdedVolumes(t, 1)
-	groups := proc.ShardedOf(t, c.Cluster, "--network=wan")
+	groups := proc.ShardedOf(t, c.Cluster)
 	keys := c.fill(0)
 	c.deleteHalf(keys)
 	groups.Add("g2", 1)

@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -20,7 +18,7 @@ import (
 
 // tieredVolume starts one node with tiering on a volume of 200 MiB.
 func tieredVolume(t *testing.T) *volumeCluster {
-	n := proc.NewNode(t, "node1", "--network=wan", "--data-tiering", "yes", "--data-tiering-memory", "2mb")
+	n := proc.NewNode(t, "node1", "--data-tiering", "yes", "--data-tiering-memory", "2mb")
 	proc.SmallDisk(t, n, "size=200m")
 	c := &volumeCluster{Cluster: proc.StartClusterOf(t, n), t: t, acked: map[string]string{}}
 	c.connect(n)
@@ -89,7 +87,7 @@ func TestVolumeLimitsTieredData(t *testing.T) {
 func TestDeletesReclaimColdFilesOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	c := tieredVolume(t)
-	proc.Must(t, os.WriteFile(filepath.Join(c.Nodes[0].Dir, "filler"), make([]byte, 120<<20), 0o600))
+	occupy(t, c.Nodes[0], 120<<20)
 	keys := c.fill(0)
 	if t.Logf("full at %d MB", keys*valueSize/1e6); keys*valueSize < 30e6 {
 		t.Error("want at least 30 MB")

@@ -24,7 +24,7 @@ type writers struct {
 }
 
 func newWriterClient(nodes []*proc.Node) redis.UniversalClient {
-	o := &redis.UniversalOptions{ReadTimeout: 30 * time.Second, DialTimeout: time.Second, MaxRetries: -1, MaxRedirects: 3}
+	o := &redis.UniversalOptions{ReadTimeout: proc.Timeout, DialTimeout: time.Second, MaxRetries: -1, MaxRedirects: 3}
 	for _, n := range nodes {
 		o.Addrs = append(o.Addrs, n.RESP)
 	}
@@ -49,6 +49,7 @@ func (w *writers) run(nodes []*proc.Node, prefix string) {
 			}
 			key := fmt.Sprint(prefix, i)
 			if client.Set(ctx, key, key, 0).Err() != nil {
+				time.Sleep(10 * time.Millisecond)
 				continue // unacknowledged, so either outcome is valid
 			}
 			w.mu.Lock()
