@@ -33,10 +33,10 @@ type fault struct {
 }
 
 // pairedFaults is in the order of injection: those that need a working cluster come first.
-var pairedFaults = []fault{diverged, slowDisk, stuck, hungDisk, noInodes, fullDisk, cutFromLeader, cutToLeader, cutToFollower, blockedPort, frozen, dead}
+var pairedFaults = []fault{diverged, slowDisk, stuck, hungDisk, fullDisk, cutFromLeader, cutToLeader, cutToFollower, frozen, dead}
 
 // unpairedFaults do not affect replication, or do so like one of pairedFaults.
-var unpairedFaults = []fault{lagging, crowded, importing}
+var unpairedFaults = []fault{noInodes, blockedPort, lagging, crowded, importing}
 
 var (
 	diverged = fault{"diverged", diagnosis.Diverged, 1, setEnv("RAFTKV_FAULT=drop-tail"), (*scene).diverge}

@@ -106,16 +106,7 @@ func TestUnfinishedJoinIsNamed(t *testing.T) {
 	wantOutput(t, "members add --wait 1s node2 "+joiner.Raft+" --node "+leader.RESP, 1, "node2 is a member already.*members remove node2")
 }
 
-func TestFullDiskOfAnotherGroup(t *testing.T) {
-	t.Parallel()
-	s := proc.StartSharded(t, 2, 1)
-	other := s.Groups["g2"].Leader()
-	other.Kill()
-	other.Start("--disk-reserve", "1000000gb")
-	wantStatus(t, []string{"status", "--node", s.Home.Leader().RESP}, unavailable, "^UNAVAILABLE: group g2", "No quorum of group g2 has disk space")
-}
-
-func TestFullMemoryOfAnotherGroup(t *testing.T) {
+func TestAnotherGroupIsFull(t *testing.T) {
 	t.Parallel()
 	s := proc.StartSharded(t, 2, 1)
 	other, status := s.Groups["g2"].Leader(), []string{"status", "--node", s.Home.Leader().RESP}
@@ -124,4 +115,8 @@ func TestFullMemoryOfAnotherGroup(t *testing.T) {
 	wantStatus(t, status, degraded, "^DEGRADED", "Group g2 is out of memory")
 	other.MustDo("DEL", "a")
 	wantStatus(t, status, 0, "^HEALTHY")
+
+	other.Kill()
+	other.Start("--disk-reserve", "1000000gb")
+	wantStatus(t, status, unavailable, "^UNAVAILABLE: group g2", "No quorum of group g2 has disk space")
 }

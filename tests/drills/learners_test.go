@@ -38,24 +38,24 @@ func TestDistantLearners(t *testing.T) {
 		_, port, _ := strings.Cut(n.RESP, ":")
 		return strings.Contains(fmt.Sprint(at.MustDo(command...)), port)
 	}
-	proc.Eventually(t, proc.Timeout, "clients stay in their region", func() error {
+	proc.Eventually(t, proc.Timeout, "clients stay in their region", proc.WithBackoff(func() error {
 		for _, n := range []*proc.Node{west, west2} {
 			if lists(east, n, "CLUSTER", "SLOTS") || lists(east, n, "ROLE") || !lists(west, n, "CLUSTER", "SLOTS") {
 				return fmt.Errorf("east lists %v, and west %v", east.MustDo("CLUSTER", "SLOTS"), west.MustDo("CLUSTER", "SLOTS"))
 			}
 		}
 		return nil
-	})
+	}))
 
 	links.Cut()
 	for _, n := range []*proc.Node{east, west} {
-		proc.Eventually(t, proc.Timeout, "a growing recovery point at "+n.ID, func() error {
+		proc.Eventually(t, proc.Timeout, "a growing recovery point at "+n.ID, proc.WithBackoff(func() error {
 			_, status := raftkv(t, "status", "--node", n.RESP)
 			all := status + n.MustDo("INFO", "replication").(string) + get(t, n.URL("/metrics")) + get(t, n.URL("/status"))
 			const overASecond = `[1-9]\d*(\.\d+)?`
 			return match(all, "RECOVERY POINT", `west (down|learner) .*?`+overASecond+` s `, `learner0:id=west,alive=\d,recovery_point_seconds=`+overASecond,
 				`raftkv_raft_recovery_point_seconds\{id="west".*?\} `+overASecond, `"recovery_point_seconds": ?`+overASecond)
-		})
+		}))
 	}
 }
 

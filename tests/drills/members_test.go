@@ -25,7 +25,7 @@ func TestReplaceRunningNode(t *testing.T) {
 	t.Parallel()
 	d := drill.Start(t, "", drill.NewNodes(t, nil))
 	keys := proc.Fill(t, d.Client(), "k", 50)
-	old, next := d.Observer, proc.NewNode(t, "node4", "--network=wan")
+	old, next := d.Observer, proc.NewNode(t, "node4")
 	members := "members --node " + old.RESP
 	wantOutput(t, members, 0, old.ID+" leader yes "+old.Raft)
 	wantOutput(t, members+" replace "+old.ID, 1, "is running: name a replacement")
@@ -67,7 +67,7 @@ func TestReplaceLostDisk(t *testing.T) {
 	d.WaitCaughtUp(lost)
 	proc.WantKeys(t, []*proc.Node{lost}, keys)
 
-	learner := proc.NewNode(t, "node4", "--network=wan").Start()
+	learner := proc.NewNode(t, "node4").Start()
 	wantOutput(t, members+" add --learner node4 "+learner.Raft, 0, "node4 learner no")
 	wantOutput(t, members+" add node4 "+learner.Raft, 0, "node4 follower yes")
 	wantOutput(t, members+" remove node4", 0, "Removed node4. You can stop it now")
@@ -103,8 +103,8 @@ func TestClientsShareConfig(t *testing.T) {
 // awaitRedundancy polls, because a node that has just joined may still be connecting to its peers.
 func awaitRedundancy(t *testing.T, n *proc.Node) {
 	t.Helper()
-	proc.Eventually(t, proc.Timeout, "a failure to be tolerated", func() error {
+	proc.Eventually(t, proc.Timeout, "a failure to be tolerated", proc.WithBackoff(func() error {
 		_, out := raftkv(t, "status", "--node", n.RESP)
 		return match(out, "tolerates 1 more failure")
-	})
+	}))
 }

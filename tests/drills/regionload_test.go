@@ -29,7 +29,7 @@ type ack struct {
 // newClient returns a cluster client that cannot connect to the addresses for which blocked returns true.
 func newClient(t *testing.T, seeds []*proc.Node, blocked func(addr string) bool) *redis.ClusterClient {
 	client := redis.NewClusterClient(&redis.ClusterOptions{
-		Addrs: proc.ClusterOf(t, seeds...).Addrs(), PoolSize: 64, DisableIdentity: true, ReadTimeout: 10 * time.Second,
+		Addrs: proc.ClusterOf(t, seeds...).Addrs(), PoolSize: 64, DisableIdentity: true, ReadTimeout: proc.Timeout,
 		Dialer: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if blocked != nil && blocked(addr) {
 				return nil, errors.New("the address is in the lost region")

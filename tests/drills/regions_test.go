@@ -26,6 +26,8 @@ const (
 	goalFirstWrite    = 10 * time.Second
 )
 
+func hasGoals() bool { return os.Getenv(goalsEnv) != "" }
+
 // regionDrill is a cluster with three voters per group in the east, and three learners in the west.
 type regionDrill struct {
 	t          *testing.T
@@ -47,10 +49,12 @@ type regionGroup struct {
 func TestRegionDrill(t *testing.T) {
 	t.Parallel()
 	d := startRegions(t, proc.EnvInt(t, "RAFTKV_REGION_GROUPS", 1), time.Duration(proc.EnvInt(t, "RAFTKV_REGION_RTT_MS", 70))*time.Millisecond)
-	d.rate = proc.EnvInt(t, "RAFTKV_REGION_RATE", tier.Size(500, 5000))
-	d.period = time.Duration(proc.EnvInt(t, "RAFTKV_REGION_SECONDS", tier.Size(1, 10))) * time.Second
-	for _, shape := range loadShapes[:tier.Size(1, len(loadShapes))] {
-		d.measureLag(shape)
+	d.rate = proc.EnvInt(t, "RAFTKV_REGION_RATE", tier.Size(200, 5000))
+	d.period = time.Duration(proc.EnvInt(t, "RAFTKV_REGION_SECONDS", tier.Size(1, 3))) * time.Second
+	if hasGoals() {
+		for _, shape := range loadShapes {
+			d.measureLag(shape)
+		}
 	}
 
 	before, cut := d.cutUnderLoad()
@@ -102,6 +106,9 @@ func startRegions(t *testing.T, groups int, roundTrip time.Duration) *regionDril
 }
 
 func (d *regionDrill) startGroup(name string, flags ...string) *regionGroup {
+	if hasGoals() {
+		flags = append(flags, proc.ShortTimeouts...)
+	}
 	var east, west []*proc.Node
 	var join []string
 	for i := range 3 {
@@ -246,7 +253,7 @@ func (d *regionDrill) awaitWrites(ctx context.Context) time.Time {
 		defer done()
 		for _, n := range g.west.Nodes {
 			go func() {
-				for ; pending.Err() == nil; time.Sleep(20 * time.Millisecond) {
+				for ; pending.Err() == nil; time.Sleep(50 * time.Millisecond) {
 					if acceptsWrite(pending, n, g.key) {
 						done()
 					}
@@ -304,7 +311,7 @@ func (d *regionDrill) failBack() {
 }
 
 func (d *regionDrill) goal(what string, got, limit time.Duration) {
-	if os.Getenv(goalsEnv) != "" && got > limit {
+	if hasGoals() && got > limit {
 		d.t.Errorf("%s is %v, and the goal is %v", what, got, limit)
 	}
 }

@@ -56,6 +56,7 @@ func match(output string, patterns ...string) error {
 }
 
 func TestStatusNamesTheCause(t *testing.T) {
+	t.Parallel()
 	slowDisks := func(n int) func(testing.TB, ...string) *drill.Drill {
 		return func(tb testing.TB, _ ...string) *drill.Drill { return drill.SlowDisks(tb, n) }
 	}
@@ -88,7 +89,7 @@ func TestStatusNamesTheCause(t *testing.T) {
 				}
 			}
 			wantStatus(t, args, tt.exit, patterns...)
-			proc.Eventually(t, proc.Timeout, "the finding in JSON", func() error { return findInJSON(t, d, args) })
+			proc.Eventually(t, proc.Timeout, "the finding in JSON", proc.WithBackoff(func() error { return findInJSON(t, d, args) }))
 
 			switch tt.name {
 			case "hot-key":
@@ -115,7 +116,7 @@ func TestStatusNamesTheCause(t *testing.T) {
 
 func wantStatus(t *testing.T, args []string, exit int, patterns ...string) {
 	t.Helper()
-	proc.Eventually(t, proc.Timeout, "the cause in raftkv status", func() error {
+	proc.Eventually(t, proc.Timeout, "the cause in raftkv status", proc.WithBackoff(func() error {
 		code, out := raftkv(t, args...)
 		// A busy machine can make any disk slow.
 		if code != exit && !(exit == healthy && code == degraded && strings.Contains(out, "disk-slow")) {
@@ -123,7 +124,7 @@ func wantStatus(t *testing.T, args []string, exit int, patterns ...string) {
 		}
 		save(t, "", fmt.Sprintf("$ raftkv %s\n%s(exit status %d)\n", strings.Join(args, " "), out, code))
 		return match(out, patterns...)
-	})
+	}))
 }
 
 func findInJSON(t *testing.T, d *drill.Drill, args []string) error {

@@ -106,7 +106,7 @@ func startScene(t *testing.T, r row) *scene {
 	s := &scene{t: t, faulty: map[*proc.Node]diagnosis.Code{}}
 	var nodes []*proc.Node
 	for i := range r.voters {
-		n := proc.NewNode(t, fmt.Sprint("node", i+1), "--network=wan")
+		n := proc.NewNode(t, fmt.Sprint("node", i+1))
 		n.Binary, nodes = proc.BuildFaults(t), append(nodes, n)
 		proc.SmallDisk(t, n, volume)
 	}

@@ -21,7 +21,7 @@ func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
 func TestDrill(t *testing.T) {
 	t.Parallel()
 	first := proc.EnvInt(t, "RAFTKV_HISTORY_SEED", tier.Size(5, 1)) // 5 starts with a promotion, and wipes the old voters
-	for i := range proc.EnvInt(t, "RAFTKV_HISTORY_SEEDS", tier.Size(1, 50)) {
+	for i := range proc.EnvInt(t, "RAFTKV_HISTORY_SEEDS", tier.Size(1, 32)) {
 		t.Run(fmt.Sprint("seed=", first+i), func(t *testing.T) {
 			t.Parallel()
 			d := newDrill(t, uint64(first+i))

@@ -103,6 +103,7 @@ func (f *fork) shard(c *proc.Cluster, name string) {
 }
 
 // Two of three voters are rolled back and continue. The third has committed other entries at the same indexes.
+// TestInspectAndDiscardFork has the case of a reused term without a snapshot.
 func TestForkIsFound(t *testing.T) {
 	t.Parallel()
 	cases := []struct {
@@ -111,10 +112,9 @@ func TestForkIsFound(t *testing.T) {
 	}{
 		{"later term, snapshot", forkOptions{terms: 2, snapshot: true}},
 		{"earlier term", forkOptions{terms: -2}},
-		{"reused term", forkOptions{}},
 		{"reused term, snapshot", forkOptions{snapshot: true}},
 	}
-	for _, c := range tier.Sample(2, cases) {
+	for _, c := range tier.Sample(3, cases) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			newFork(t, c.forkOptions).check()
@@ -122,23 +122,24 @@ func TestForkIsFound(t *testing.T) {
 	}
 }
 
-// check starts the third voter, and checks that it stays out of the cluster, also after a restart.
-func (f *fork) check() {
+// check starts the third voter, and checks that it stays out of the cluster, also after a restart. It returns
+// the index of the fork.
+func (f *fork) check() (index int64) {
 	t := f.t
 	for range 2 {
 		f.third.Kill()
 		f.third.Start()
-		index := awaitFork(t, f.third, f.kept, f.lost)
+		index = awaitFork(t, f.third, f.kept, f.lost)
 		checkServesNothing(t, f.third, "balance")
 		for _, n := range []*proc.Node{f.majority.Leader(), f.third} {
 			want := fmt.Sprintf("node3 holds another history than the leader from log index %d", index)
-			proc.Eventually(t, proc.Timeout, "the diagnosis of "+n.ID, func() error {
+			proc.Eventually(t, proc.Timeout, "the diagnosis of "+n.ID, proc.WithBackoff(func() error {
 				out, err := runCommand(t, "status", "--node", n.RESP)
 				if err == nil || strings.Contains(out, "HEALTHY") || !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
 					return fmt.Errorf("got %s, %v, want a failure with %q", out, err, want)
 				}
 				return nil
-			})
+			}))
 		}
 	}
 	for _, command := range []string{"RAFT.TRANSFER", "RAFT.REBUILD"} {
@@ -154,13 +155,14 @@ func (f *fork) check() {
 			t.Errorf("%s has the balance %v, want acknowledged", n.ID, got)
 		}
 	}
+	return index
 }
 
 // The operator reads the abandoned data from a copy, and then discards it, as troubleshooting.md describes.
 func TestInspectAndDiscardFork(t *testing.T) {
 	t.Parallel()
 	f := newFork(t, forkOptions{})
-	index := awaitFork(t, f.third.Start(), f.kept, f.lost)
+	index := f.check()
 	f.third.Term()
 	if out, err := runCommand(t, "check", "--data-dir", f.third.Dir); err == nil || !strings.Contains(out, fmt.Sprint("from log index ", index)) {
 		t.Errorf("raftkv check: got %s, %v, want a failure that names index %d", out, err, index)
@@ -173,10 +175,10 @@ func TestInspectAndDiscardFork(t *testing.T) {
 	if got := f.third.MustDo("RAFT.READ", "LOCAL", "GET", "balance"); got != "acknowledged" {
 		t.Errorf("the new member has the balance %v, want acknowledged", got)
 	}
-	proc.Eventually(t, proc.Timeout, "a healthy cluster", func() error {
+	proc.Eventually(t, proc.Timeout, "a healthy cluster", proc.WithBackoff(func() error {
 		_, err := runCommand(t, "status", "--node", f.third.RESP)
 		return err
-	})
+	}))
 }
 
 // inspect moves a directory of the third voter aside, and reads its data while the majority runs.

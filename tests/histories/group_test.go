@@ -43,7 +43,7 @@ func newGroup(d *drill, index int, name string, voters, learners int, joinWest b
 		if i >= voters {
 			id = fmt.Sprint(name, "-w", i+1-voters)
 		}
-		g.nodes = append(g.nodes, proc.NewNode(d.t, id, "--network", "wan", "--leader-wait", "1s"))
+		g.nodes = append(g.nodes, proc.NewNode(d.t, id, "--leader-wait", "1s"))
 	}
 	g.east, g.west = g.nodes[:voters:voters], g.nodes[voters:]
 	seeds := g.east

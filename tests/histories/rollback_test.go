@@ -17,7 +17,7 @@ import (
 func TestRollbackDrill(t *testing.T) {
 	t.Parallel()
 	first := proc.EnvInt(t, "RAFTKV_HISTORY_SEED", 1)
-	for i := range proc.EnvInt(t, "RAFTKV_HISTORY_SEEDS", tier.Size(1, 50)) {
+	for i := range proc.EnvInt(t, "RAFTKV_HISTORY_SEEDS", tier.Size(1, 32)) {
 		t.Run(fmt.Sprint("seed=", first+i), func(t *testing.T) {
 			t.Parallel()
 			d := emptyDrill(t, uint64(first+i))

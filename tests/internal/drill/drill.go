@@ -188,16 +188,16 @@ func CutOff(tb testing.TB, flags ...string) *Drill {
 func OlderMember(tb testing.TB, flags ...string) *Drill {
 	tb.Helper()
 	nodes := NewNodes(tb, flags)
-	nodes[0].Binary, nodes[0].Flags = proc.BuildReleased(tb), slices.Clone(flags)
+	nodes[0].Binary = proc.BuildReleased(tb)
 	d := Start(tb, "mixed-versions", nodes)
 	d.Observer = nodes[1]
 	return d
 }
 
-// NewNodes returns three unstarted nodes whose timeouts keep the leader in place on a busy machine.
+// NewNodes returns three unstarted nodes.
 func NewNodes(tb testing.TB, flags []string) (nodes []*proc.Node) {
 	for i := range 3 {
-		nodes = append(nodes, proc.NewNode(tb, fmt.Sprint("node", i+1), append([]string{"--network=wan"}, flags...)...))
+		nodes = append(nodes, proc.NewNode(tb, fmt.Sprint("node", i+1), slices.Clone(flags)...))
 	}
 	return nodes
 }
