@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/internal/attack"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/respclient"
 )
@@ -22,7 +21,7 @@ type client struct {
 // dial opens a connection that is closed when the test ends.
 func dial(t *testing.T, addr string) *client {
 	t.Helper()
-	conn := respclient.Open(t, addr, attack.Timeout)
+	conn := respclient.Open(t, addr, proc.Timeout)
 	// Avoid TIME_WAIT, which would tie up thousands of ports that other tests need.
 	_ = conn.Conn.(*net.TCPConn).SetLinger(0)
 	return &client{conn, t}

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/internal/attack"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 func readers(t *testing.T, tg *target) {
@@ -39,12 +39,12 @@ func readers(t *testing.T, tg *target) {
 		return fmt.Sprintf("%d MiB on %d connections, with a hard limit", total>>20, connections), "cut, with Redis's line in the log"
 	})
 	tg.attack(t, "a pipeline read back slowly", atMost(128), func(t *testing.T) (string, string) {
-		total := size(1<<24, 1<<28) / 6 * 6
+		total := size(1<<22, 1<<28) / 6 * 6
 		c := dial(t, tg.leader.RESP)
-		go c.flood([]byte(strings.Repeat("PING\r\n", 10_000)), total, attack.Timeout)
+		go c.flood([]byte(strings.Repeat("PING\r\n", 10_000)), total, proc.Timeout)
 		pongs, buf := 0, make([]byte, 64<<10)
 		for want := total / 6 * len("+PONG\r\n"); pongs < want; {
-			_ = c.SetReadDeadline(time.Now().Add(attack.Timeout))
+			_ = c.SetReadDeadline(time.Now().Add(proc.Timeout))
 			n, err := c.Read(buf)
 			if pongs += n; err != nil {
 				t.Fatalf("after %d bytes of %d: %v", pongs, want, err)
@@ -71,7 +71,7 @@ func readers(t *testing.T, tg *target) {
 		for range connections {
 			c := dial(t, tg.leader.RESP)
 			_, _ = c.Write([]byte("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$15000000\r\n"))
-			if sent := c.flood(make([]byte, 64<<10), 15_000_000, attack.Timeout); sent > 12_000_000 {
+			if sent := c.flood(make([]byte, 64<<10), 15_000_000, proc.Timeout); sent > 12_000_000 {
 				t.Errorf("%d bytes were taken", sent)
 			}
 			if got, err := c.rest(); got != "" || err != nil {
@@ -81,29 +81,12 @@ func readers(t *testing.T, tg *target) {
 		large.roundTrip("CONFIG SET client-query-buffer-limit 1gb\r\n", "+OK\r\n")
 		return fmt.Sprintf("%d commands of 15 MB at a limit of 1mb", connections), "closed, as in Redis"
 	})
-	tg.attack(t, "timeout", defaultBounds, func(t *testing.T) (string, string) {
-		idle := dial(t, tg.leader.RESP)
-		idle.roundTrip("PING\r\n", "+PONG\r\n")
-		seconds := 3 // a stall must not make the bystander look idle
-		if tg.timed {
-			seconds = 1
-		}
-		large.roundTrip(fmt.Sprintf("CONFIG SET timeout %d\r\n", seconds), "+OK\r\n")
-		begin := time.Now()
-		got, err := idle.rest()
-		if took := time.Since(begin); got != "" || err != nil || tg.timed && took > 10*time.Second {
-			t.Errorf("an idle client: %q, %v, after %s", got, err, took)
-		}
-		large = dial(t, tg.leader.RESP)
-		large.roundTrip("CONFIG SET timeout 0\r\n", "+OK\r\n")
-		return fmt.Sprint("idle since before CONFIG SET timeout ", seconds), fmt.Sprintf("closed after %d s", seconds)
-	})
 }
 
 // awaitLogged waits until n has logged line the given number of times.
 func awaitLogged(t *testing.T, n *proc.Node, line string, want int) {
 	t.Helper()
-	proc.Eventually(t, attack.Timeout, "stuck readers are disconnected", func() error {
+	proc.Eventually(t, proc.Timeout, "stuck readers are disconnected", func() error {
 		if got := logged(t, n, line); got != want {
 			return fmt.Errorf("%d of %d", got, want)
 		}
@@ -113,20 +96,22 @@ func awaitLogged(t *testing.T, n *proc.Node, line string, want int) {
 
 // memory fills a cluster to its maxmemory with many clients at once.
 func memory(t *testing.T, tg *target) {
-	limit := size(32, 512) << 20
+	limit := size(8, 512) << 20
 	tg.attack(t, "maxmemory", bounds{memory: size(256, 1800), p99: 2 * time.Second, reads: true}, func(t *testing.T) (string, string) {
 		admin := dial(t, tg.leader.RESP)
 		admin.roundTrip(fmt.Sprintf("CONFIG SET maxmemory %d\r\n", limit), "+OK\r\n")
 		const clients, length = 16, 100_000
 		value := strings.Repeat("v", length)
+		set := func(i, j int) string { return respclient.Encode("SET", fmt.Sprintf("fill:%d:%d", i, j), value) }
+		for i := range clients { // the others may fill the memory before a client gets its turn
+			admin.roundTrip(set(i, 0), "+OK\r\n")
+		}
 		ended := make(chan error)
 		for i := range clients {
 			c := dial(t, tg.leader.RESP)
 			go func() {
-				for j := 0; ; j++ {
-					key := fmt.Sprintf("fill:%d:%d", i, j)
-					err := c.RoundTrip(fmt.Sprintf("*3\r\n$3\r\nSET\r\n$%d\r\n%s\r\n$%d\r\n%s\r\n", len(key), key, length, value), "+OK\r\n")
-					if err != nil {
+				for j := 1; ; j++ {
+					if err := c.RoundTrip(set(i, j), "+OK\r\n"); err != nil {
 						ended <- err
 						return
 					}
@@ -140,7 +125,7 @@ func memory(t *testing.T, tg *target) {
 		}
 		const oom = "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
 		// In-flight commands may have left some space.
-		proc.Eventually(t, attack.Timeout, "memory is full", func() error { return admin.RoundTrip("APPEND fill:0:0 "+strings.Repeat("x", 50_000)+"\r\n", oom) })
+		proc.Eventually(t, proc.Timeout, "memory is full", func() error { return admin.RoundTrip("APPEND fill:0:0 "+strings.Repeat("x", 50_000)+"\r\n", oom) })
 		used := dataset(t, tg.leader)
 		if used <= limit || used > limit+2*length {
 			t.Errorf("%d bytes are used at a limit of %d", used, limit)

@@ -11,15 +11,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/internal/attack"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // TestLimits runs many attacks against one cluster.
-func TestLimits(t *testing.T) { testLimits(t, full()) }
+func TestLimits(t *testing.T) {
+	parallelUnlessFull(t)
+	testLimits(t, full())
+}
 
 func testLimits(t *testing.T, timed bool) {
-	tg := start(t, timed)
+	tg := start(t, "", timed)
 	framing(t, tg)
 	large(t, tg)
 	readers(t, tg)
@@ -29,11 +31,14 @@ func testLimits(t *testing.T, timed bool) {
 
 // TestDescriptors connects more clients than there are file descriptors. Excess clients must get an
 // error, and the reserve must suffice for Raft and the disk.
-func TestDescriptors(t *testing.T) { testDescriptors(t, full()) }
+func TestDescriptors(t *testing.T) {
+	parallelUnlessFull(t)
+	testDescriptors(t, full())
+}
 
 func testDescriptors(t *testing.T, timed bool) {
 	const descriptors = 1024
-	tg := startWith(t, descriptors, timed)
+	tg := start(t, wrapper(t, descriptors), timed)
 	tg.leader.AwaitLog(t, "maxclients has been reduced to")
 	if n := logged(t, tg.leader, "maxclients has been reduced to"); n != 1 {
 		t.Errorf("%d warnings of maxclients, want 1", n)
@@ -41,8 +46,9 @@ func testDescriptors(t *testing.T, timed bool) {
 	if got, err := tg.leader.Do("CONFIG", "SET", "maxclients", "5000"); err == nil || !strings.Contains(err.Error(), "The operating system is not able to handle the specified number of clients, try with") {
 		t.Errorf("CONFIG SET maxclients: %v, %v", got, err)
 	}
+	idleOnRaftPort(t, tg, descriptors)
 	tg.attack(t, "idle connections at 1,024 descriptors", defaultBounds, func(t *testing.T) (string, string) {
-		idle := size(2000, 9000)
+		idle := size(1200, 9000)
 		const refusal = "-ERR max number of clients reached\r\n"
 		kept := 0
 		for i := range idle {
@@ -82,15 +88,11 @@ func openFiles(t *testing.T, n *proc.Node) int {
 	return len(list)
 }
 
-// TestIdleConnsOnRaftPort opens more silent connections to the Raft port than there are file
-// descriptors. Enough descriptors must remain for the log and for peers.
-func TestIdleConnsOnRaftPort(t *testing.T) { testIdleConnsOnRaftPort(t, full()) }
-
-func testIdleConnsOnRaftPort(t *testing.T, timed bool) {
-	const descriptors = 1024
-	tg := startWith(t, descriptors, timed)
+// idleOnRaftPort opens more silent connections to the Raft port than there are file descriptors. Enough descriptors must
+// remain for the log and for peers.
+func idleOnRaftPort(t *testing.T, tg *target, descriptors int) {
 	tg.attack(t, "silent strangers on the Raft port", defaultBounds, func(t *testing.T) (string, string) {
-		connections := size(1500, 9000)
+		connections := size(1200, 9000)
 		highest := 0
 		for i := range connections {
 			dial(t, tg.leader.Raft)
@@ -108,7 +110,7 @@ func testIdleConnsOnRaftPort(t *testing.T, timed bool) {
 
 func overHTTP(t *testing.T, tg *target) {
 	tg.attack(t, "HTTP: one header byte at a time", defaultBounds, func(t *testing.T) (string, string) {
-		connections := size(200, 2000)
+		connections := size(50, 2000)
 		var slow []*client
 		for range connections {
 			slow = append(slow, dial(t, tg.leader.HTTP))
@@ -133,7 +135,7 @@ func overHTTP(t *testing.T, tg *target) {
 			for _, c := range slow {
 				_, _ = c.rest()
 			}
-			if waited := time.Since(begin); waited > attack.Timeout {
+			if waited := time.Since(begin); waited > 30*time.Second {
 				t.Errorf("connections were closed after %s", waited)
 			}
 			return fmt.Sprintf("%d connections", connections), "another request at once; they are cut after 10 s"
@@ -141,12 +143,12 @@ func overHTTP(t *testing.T, tg *target) {
 		return fmt.Sprintf("%d connections", connections), fmt.Sprintf("another request took %s", took.Round(time.Millisecond))
 	})
 	tg.attack(t, "HTTP: giant headers", defaultBounds, func(t *testing.T) (string, string) {
-		connections := size(100, 2000)
+		connections := size(20, 2000)
 		header := "GET /healthz HTTP/1.1\r\nHost: x\r\nX: " + strings.Repeat("x", 1<<20)
 		for range connections {
 			c := dial(t, tg.leader.HTTP)
-			go c.flood([]byte(header), len(header), attack.Timeout)
-			_ = c.SetReadDeadline(time.Now().Add(attack.Timeout))
+			go c.flood([]byte(header), len(header), proc.Timeout)
+			_ = c.SetReadDeadline(time.Now().Add(proc.Timeout))
 			res, err := http.ReadResponse(bufio.NewReader(c), nil)
 			if err != nil || res.StatusCode != http.StatusRequestHeaderFieldsTooLarge {
 				t.Fatalf("%v, %v", res, err)

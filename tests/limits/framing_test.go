@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/internal/attack"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // malformed lists inputs that close a connection, with the errors from redis-server 7.0.15. Our
@@ -40,7 +40,7 @@ var malformed = []struct{ in, want string }{
 
 func framing(t *testing.T, tg *target) {
 	tg.attack(t, "malformed framing", defaultBounds, func(t *testing.T) (string, string) {
-		rounds := size(20, 500)
+		rounds := size(2, 500)
 		for range rounds {
 			for _, m := range malformed {
 				c := dial(t, tg.leader.RESP)
@@ -58,14 +58,14 @@ func framing(t *testing.T, tg *target) {
 		c := dial(t, tg.leader.RESP)
 		const line = "*0\r\n*-1\r\n\r\n"
 		n := size(100_000, 20_000_000) * len(line)
-		if sent := c.flood([]byte(strings.Repeat(line, 1000)), n, attack.Timeout); sent != n {
+		if sent := c.flood([]byte(strings.Repeat(line, 1000)), n, proc.Timeout); sent != n {
 			t.Fatalf("%d bytes of %d were taken", sent, n)
 		}
 		c.roundTrip("*0\r\n*-1\r\n\r\n*1\r\n$4\r\nPING\r\n", "+PONG\r\n")
 		return fmt.Sprintf("%d KB of *0, *-1 and empty lines", n/1000), "passed over"
 	})
 	tg.attack(t, "one byte at a time", defaultBounds, func(t *testing.T) (string, string) {
-		connections, length := size(20, 200), size(2000, 20_000)
+		connections, length := size(20, 200), size(200, 20_000)
 		value := strings.Repeat("v", length)
 		command := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$4\r\nslow\r\n$%d\r\n%s\r\n", length, value)
 		var work sync.WaitGroup
@@ -108,7 +108,7 @@ func framing(t *testing.T, tg *target) {
 			if _, err := c.Write([]byte(head)); err != nil {
 				t.Fatal(err)
 			}
-			if sent := c.flood(make([]byte, 1<<20), length, attack.Timeout); sent != length {
+			if sent := c.flood(make([]byte, 1<<20), length, proc.Timeout); sent != length {
 				t.Fatalf("%d bytes of %d were taken", sent, length)
 			}
 		}

@@ -13,7 +13,7 @@ import (
 
 // Work that needs little time and memory passes, however large its worst case is.
 func TestHarmlessWorkPasses(t *testing.T) {
-	n := proc.NewNode(t, "node1", networkFlags(false)...)
+	n := proc.NewNode(t, "node1")
 	n.Env = []string{"GOMEMLIMIT=1GiB"}
 	proc.StartClusterOf(t, n)
 	t.Run("many bits of one key", func(t *testing.T) {

@@ -15,7 +15,7 @@ func TestIdleClientsLeaveMemoryForWrites(t *testing.T) {
 	const clients, maxGrowth = 1200, 100 << 20 // their replies take 229 MiB
 	var nodes []*proc.Node
 	for i := range 2 {
-		nodes = append(nodes, proc.NewNode(t, fmt.Sprint("node", i+1), "--network=wan", "--follower-mode=forward"))
+		nodes = append(nodes, proc.NewNode(t, fmt.Sprint("node", i+1), "--follower-mode=forward"))
 		nodes[i].Env = []string{"GOMEMLIMIT=256MiB"}
 	}
 	c := proc.StartClusterOf(t, nodes...)

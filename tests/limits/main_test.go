@@ -3,7 +3,6 @@
 package limits
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,8 +12,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/redis/go-redis/v9"
 
 	"github.com/raftkv/raftkv/tests/internal/attack"
 	"github.com/raftkv/raftkv/tests/internal/proc"
@@ -34,18 +31,18 @@ func size(short, long int) int {
 	return short
 }
 
+// parallelUnlessFull keeps the machine quiet for the limits on wall time.
+func parallelUnlessFull(t *testing.T) {
+	if !full() {
+		t.Parallel()
+	}
+}
+
 func TestMain(m *testing.M) {
-	redis.SetLogger(silence{})
 	code := proc.Main(m)
 	table.Print()
 	os.Exit(code)
 }
-
-// silence discards go-redis logs about closed connections.
-type silence struct{}
-
-// Printf implements go-redis' logger.
-func (silence) Printf(context.Context, string, ...any) {}
 
 // target is a cluster under attack.
 type target struct {
@@ -55,41 +52,21 @@ type target struct {
 	timed  bool // enforce wall-time limits
 }
 
-// networkFlags returns the flags that choose Raft's timeouts. Unless the test is timed, they are
-// long enough that a busy machine does not cause an election.
-func networkFlags(timed bool) []string {
-	if timed {
-		return nil
-	}
-	return []string{"--network", "wan"}
-}
-
-// start starts a three-node cluster and targets its leader.
-func start(t *testing.T, timed bool) *target {
+// start starts three nodes, and targets their leader. binary may be empty. A timed target has the default timeouts.
+func start(t *testing.T, binary string, timed bool) *target {
 	t.Helper()
-	return targetOf(t, proc.StartCluster(t, 3, networkFlags(timed)...), timed)
-}
-
-// startWith is like start with a file descriptor limit on each node.
-func startWith(t *testing.T, descriptors int, timed bool) *target {
-	t.Helper()
-	binary := wrapper(t, descriptors)
 	var nodes []*proc.Node
 	for i := range 3 {
-		n := proc.NewNode(t, fmt.Sprintf("node%d", i+1), networkFlags(timed)...)
-		n.Binary = binary
+		n := proc.NewNode(t, fmt.Sprint("node", i+1))
+		if n.Binary = binary; timed {
+			n.Flags = append(n.Flags, proc.ShortTimeouts...)
+		}
 		nodes = append(nodes, n)
 	}
-	return targetOf(t, proc.StartClusterOf(t, nodes...), timed)
-}
-
-func targetOf(t *testing.T, c *proc.Cluster, timed bool) *target {
-	t.Helper()
+	c := proc.StartClusterOf(t, nodes...)
 	leader := c.Leader()
 	status, err := leader.Status()
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	return &target{c, leader, status.Term, timed}
 }
 
@@ -118,14 +95,16 @@ func (tg *target) attack(t *testing.T, name string, b bounds, fn func(t *testing
 		if before == 0 {
 			t.Fatal("cannot read process memory usage on this system")
 		}
-		other := attack.StartBystander(t, dial(t, tg.leader.RESP), b.reads)
+		other := attack.StartBystander(t, dial(t, tg.leader.RESP), attack.Load{OnlyReads: b.reads, Dense: tg.timed})
 		memory := tg.watchMemory(t)
-		other.AtLeast(t, 200) // collect enough samples even if the attack is short
+		if tg.timed {
+			other.AtLeast(t, 400) // collect enough samples even if the attack is short
+		}
 		tried, did := fn(t)
-		other.AtLeast(t, 400)
+		other.AtLeast(t, other.Replies()+20) // meanwhile the node reads what fn has sent
 		peak := memory()
 		other.Stop()
-		waits := other.Latencies(0)
+		waits := other.Latencies()
 		p99 := waits[len(waits)*99/100]
 		grown := (peak - before) >> 20
 		leader := tg.Leader()

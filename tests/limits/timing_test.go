@@ -9,5 +9,4 @@ import "testing"
 func TestLatencyAtTheLimits(t *testing.T) {
 	t.Run("limits", func(t *testing.T) { testLimits(t, true) })
 	t.Run("descriptors", func(t *testing.T) { testDescriptors(t, true) })
-	t.Run("Raft port", func(t *testing.T) { testIdleConnsOnRaftPort(t, true) })
 }

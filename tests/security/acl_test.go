@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
@@ -37,6 +38,15 @@ var forms = []form{
 		func(text string) string { return "+OK\r\n+QUEUED\r\n" + text + aborted }},
 	{"in RESP3", func(w []string) string { return line("HELLO", "3") + line(w...) + line("HELLO", "2") },
 		func(text string) string { return text }},
+}
+
+// eachForm calls try for all forms at once. A refusal may wait for a read barrier, which concurrent clients share.
+func eachForm(try func(form)) {
+	var wg sync.WaitGroup
+	for _, f := range forms {
+		wg.Go(func() { try(f) })
+	}
+	wg.Wait()
 }
 
 func same(text string) string { return text }
@@ -123,7 +133,7 @@ func entryNodes(w *observer) []*proc.Node { return []*proc.Node{w.leader, w.c.Fo
 func TestRestrictedUser(t *testing.T) {
 	t.Parallel()
 	// Enable DEBUG, so that only the ACL restricts it.
-	w := observe(t, startWithPassword(t, append([]string{"--enable-debug-command", "yes"}, longTimeouts...)...))
+	w := observe(t, startWithPassword(t, "--enable-debug-command", "yes"))
 	for _, user := range [][]any{
 		{"nothing", "on", ">pw", "~*", "&*", "+ping", "+multi", "+exec", "+hello"},
 		{"app", "on", ">pw", "~app:*", "%R~ro:*", "%W~wo:*", "&*", "+@all", "-@admin", "-@dangerous"},
@@ -143,16 +153,15 @@ func TestRestrictedUser(t *testing.T) {
 // everyCommand checks that a user without permissions gets NOPERM for every command.
 func (w *observer) everyCommand(t *testing.T) {
 	w.attack(t, byCommand, "commands it may not run", func(t *testing.T) (string, string) {
-		count := 0
 		list := commands(t, w.leader)
 		for _, n := range entryNodes(w) {
-			c := dialAs(t, n, "nothing", "pw")
-			for _, d := range list {
-				if strings.Contains(d.flags, "no_auth") || slices.Contains([]string{"ping", "multi", "exec"}, d.words[0]) {
-					continue // as in Redis, any user may run AUTH, HELLO, QUIT and RESET
-				}
-				words := d.anyLine("key1")
-				for _, f := range forms {
+			eachForm(func(f form) {
+				c := dialAs(t, n, "nothing", "pw")
+				for _, d := range list {
+					if strings.Contains(d.flags, "no_auth") || slices.Contains([]string{"ping", "multi", "exec"}, d.words[0]) {
+						continue // as in Redis, any user may run AUTH, HELLO, QUIT and RESET
+					}
+					words := d.anyLine("key1")
 					got := c.send(f.raw(words))
 					name := "'" + strings.Join(d.words, "|") + "'"
 					if f.name == "in MULTI/EXEC" { // some commands are not allowed in MULTI at all
@@ -162,11 +171,10 @@ func (w *observer) everyCommand(t *testing.T) {
 					} else if !strings.Contains(got, "-NOPERM User nothing has no permissions to run the "+name+" command\r\n") || strings.Contains(got, "value") {
 						t.Errorf("%s at %s, %s: %q", words, n.ID, f.name, got)
 					}
-					count++
 				}
-			}
+			})
 		}
-		return fmt.Sprintf("all %d commands and subcommands, %d forms, leader and follower: %d lines", len(list), len(forms), count), "NOPERM each time; AUTH, HELLO, QUIT, RESET are open as in Redis"
+		return fmt.Sprintf("all %d commands and subcommands, %d forms, leader and follower", len(list), len(forms)), "NOPERM each time; AUTH, HELLO, QUIT, RESET are open as in Redis"
 	})
 }
 
@@ -192,15 +200,14 @@ func (w *observer) everyKey(t *testing.T) {
 	for _, n := range entryNodes(w) {
 		name := map[bool]string{true: "keys it may not touch", false: "keys it may not touch, READONLY at a follower"}[n == w.leader]
 		w.attack(t, byCommand, name, func(t *testing.T) (string, string) {
-			c := dialAs(t, n, "app", "pw")
-			if got := c.send(line("READONLY")); got != "+OK\r\n" {
-				t.Fatal(got)
-			}
-			count := 0
-			for _, l := range keyed {
-				for i := range strings.Count(l, "@") {
-					words := keysIn(l, i, "key1")
-					for _, f := range forms {
+			eachForm(func(f form) {
+				c := dialAs(t, n, "app", "pw")
+				if got := c.send(line("READONLY")); got != "+OK\r\n" {
+					t.Errorf("READONLY: %q", got)
+				}
+				for _, l := range keyed {
+					for i := range strings.Count(l, "@") {
+						words := keysIn(l, i, "key1")
 						got := c.send(f.raw(words))
 						ok := strings.HasSuffix(got, f.refused(noKey))
 						switch {
@@ -212,14 +219,13 @@ func (w *observer) everyKey(t *testing.T) {
 						if !ok || strings.Contains(got, "value1") {
 							t.Errorf("%s at %s, %s: %q", words, n.ID, f.name, got)
 						}
-						count++
 					}
 				}
-			}
+			})
 			if got := w.leader.MustDo("PTTL", "key1"); got != int64(-1) {
 				t.Errorf("key1 expires in %v", got)
 			}
-			return fmt.Sprintf("%d lines with a foreign key in each place, %d forms: %d lines", len(keyed), len(forms), count), "NOPERM each time"
+			return fmt.Sprintf("%d lines with a foreign key in each place, %d forms", len(keyed), len(forms)), "NOPERM each time"
 		})
 	}
 }

@@ -27,16 +27,16 @@ func (w *observer) indexes(t *testing.T) {
 		w.leader.MustDo("FT.CREATE", "all", "PREFIX", 2, "app:", "secret:", "SCHEMA", "t", "TAG")
 		w.leader.MustDo("FT.ALIASADD", "alias", "all")
 		for _, n := range entryNodes(w) {
-			c := dialAs(t, n, "searcher", "pw")
-			for _, l := range indexed {
-				for _, f := range forms {
+			eachForm(func(f form) {
+				c := dialAs(t, n, "searcher", "pw")
+				for _, l := range indexed {
 					got := c.send(f.raw(strings.Fields(l)))
 					refused := strings.Contains(got, "-NOPERM") || strings.Contains(got, "not allowed inside a transaction")
 					if !refused || strings.Contains(got, "hidden") || strings.Contains(got, "secret") {
 						t.Errorf("%s at %s, %s: %q", l, n.ID, f.name, got)
 					}
 				}
-			}
+			})
 		}
 		w.leader.MustDo("FT.DROPINDEX", "alias")
 		w.leader.MustDo("ACL", "DELUSER", "searcher")

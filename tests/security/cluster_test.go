@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"regexp"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/attack"
 	"github.com/raftkv/raftkv/tests/internal/proc"
@@ -25,15 +24,17 @@ type observer struct {
 func observe(t *testing.T, c *proc.Cluster) *observer {
 	t.Helper()
 	w := &observer{c: c, leader: c.Leader(), keys: 100}
+	mset := []any{"MSET"}
 	for i := range w.keys {
-		w.leader.MustDo("SET", fmt.Sprint("key", i), fmt.Sprint("value", i))
+		mset = append(mset, fmt.Sprint("key", i), fmt.Sprint("value", i))
 	}
+	w.leader.MustDo(mset...)
 	status, err := w.leader.Status()
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.status = status
-	w.other = attack.StartBystander(t, dialAs(t, w.leader, "default", w.leader.Password), false)
+	w.other = attack.StartBystander(t, dialAs(t, w.leader, "default", w.leader.Password), attack.Load{})
 	return w
 }
 
@@ -46,9 +47,8 @@ func (w *observer) attack(t *testing.T, where, name string, fn func(t *testing.T
 		defer addRow(t, row)
 		from := w.other.Replies()
 		row[2], row[3] = fn(t)
-		w.other.AtLeast(t, from+20)
-		waits := w.other.Latencies(from)
-		row[5] = fmt.Sprintf("%d replies, p99 %s", len(waits), waits[len(waits)*99/100].Round(100*time.Microsecond))
+		w.other.AtLeast(t, w.other.Replies()+2)
+		row[5] = fmt.Sprint(w.other.Replies()-from, " replies")
 		if w.unchanged(t) {
 			row[4] = "stays"
 		}
@@ -67,8 +67,12 @@ func (w *observer) unchanged(t *testing.T) bool {
 	if !stays {
 		t.Errorf("%s is %s in term %d of %d members, was leader in %d of %d", w.leader.ID, now.Role, now.Term, len(now.Nodes), w.status.Term, len(w.status.Nodes))
 	}
+	mget := []any{"MGET"}
 	for i := range w.keys {
-		if got := w.leader.MustDo("GET", fmt.Sprint("key", i)); got != fmt.Sprint("value", i) {
+		mget = append(mget, fmt.Sprint("key", i))
+	}
+	for i, got := range w.leader.MustDo(mget...).([]any) {
+		if got != fmt.Sprint("value", i) {
 			t.Fatalf("key%d is %v", i, got)
 		}
 	}

@@ -22,7 +22,7 @@ import (
 
 // nodeWithPassword returns an unstarted node that has the password in its configuration.
 func nodeWithPassword(t *testing.T, id string, flags ...string) *proc.Node {
-	n := proc.NewNode(t, id, slices.Concat([]string{"--requirepass", password}, longTimeouts, flags)...)
+	n := proc.NewNode(t, id, append([]string{"--requirepass", password}, flags...)...)
 	n.Password = password
 	return n
 }
@@ -140,7 +140,7 @@ func TestRotateSecret(t *testing.T) {
 	t.Parallel()
 	flags := []string{"--follower-mode", "forward", "--leader-wait", "1m"}
 	home := proc.StartClusterOf(t, nodeWithPassword(t, "node1", flags...), nodeWithPassword(t, "node2", flags...), nodeWithPassword(t, "node3", flags...))
-	s := proc.ShardedOf(t, home, slices.Concat([]string{"--requirepass", password}, longTimeouts, flags)...)
+	s := proc.ShardedOf(t, home, append([]string{"--requirepass", password}, flags...)...)
 	g2 := s.StartGroup("g2", 2)
 	wantRefused(t, g2.Leader(), "--group", "g2") // a waiting group would pass the data on to its members
 	s.Admin("RAFT.GROUP", "ADD", "g2", g2.Nodes[0].Raft)
@@ -203,7 +203,7 @@ func TestCopyFromBeforeARotation(t *testing.T) {
 func TestHomeRecoveredFromBeforeARotation(t *testing.T) {
 	t.Parallel()
 	home := proc.StartClusterOf(t, nodeWithPassword(t, "node1"), nodeWithPassword(t, "node2"))
-	s := proc.ShardedOf(t, home, append([]string{"--requirepass", password}, longTimeouts...)...)
+	s := proc.ShardedOf(t, home, "--requirepass", password)
 	g2 := s.Add("g2", 1).Nodes[0]
 	s.WaitBalanced()
 	survivor, lost := home.Nodes[0], home.Nodes[1]
@@ -236,7 +236,7 @@ func TestUpgradeCreatesTheSecret(t *testing.T) {
 		return proc.StartClusterOf(t, nodes...)
 	}
 	home, g2 := group(), group("--group", "g2")
-	s := proc.ShardedOf(t, home, slices.Concat([]string{"--requirepass", password}, longTimeouts, flags)...)
+	s := proc.ShardedOf(t, home, append([]string{"--requirepass", password}, flags...)...)
 	s.Admin("RAFT.GROUP", "ADD", "g2", g2.Nodes[0].Raft)
 	s.WaitBalanced()
 	nodes := slices.Concat(home.Nodes, g2.Nodes)

@@ -17,6 +17,7 @@ import (
 	servercommands "github.com/raftkv/raftkv/server/commands"
 	"github.com/raftkv/raftkv/server/settings"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // values maps the name of a setting, "requirepass" or a user to its value. A user's value is its password.
@@ -61,7 +62,7 @@ func TestLaterChangeWins(t *testing.T) {
 				m.editFiles, m.editAndRestart, m.editAndRestart, m.editAndRestart, m.restart, m.configSet, m.configSet,
 				m.setUser, m.deleteUser, m.loadUsers, m.addNode, m.failOver, m.restoreDisk,
 			}
-			for range 3 {
+			for range tier.Size(2, 3) {
 				for _, i := range m.r.Perm(len(steps)) {
 					n := m.nodes[m.r.IntN(len(m.nodes))]
 					t.Logf("%s: %s", n.ID, steps[i](n))
@@ -243,13 +244,16 @@ func (m *editModel) restoreDisk(n *modelNode) string {
 	return "restore the disk"
 }
 
-func (m *editModel) failOver(*modelNode) string {
-	leader := m.cluster.Leader()
-	leader.Kill()
+// failOver chooses the leader that it kills, so that a seed always restarts the same nodes.
+func (m *editModel) failOver(n *modelNode) string {
+	proc.Eventually(m.t, proc.Timeout, n.ID+" leads", func() error {
+		_, err := m.cluster.Leader().Do("RAFT.TRANSFER", n.ID)
+		return err
+	})
+	n.Kill()
 	m.cluster.Leader()
-	n := m.nodes[slices.IndexFunc(m.nodes, func(n *modelNode) bool { return n.Node == leader })]
 	m.start(n, n.started)
-	return "kill and restart the leader " + n.ID
+	return "lead, get killed and restart"
 }
 
 // addNode adds a node with values of its own. It has the password that a join needs, and no user that the cluster has
@@ -329,6 +333,8 @@ func (m *editModel) check() {
 		awaitReply(m.t, n.Node, "0 <nil>", "DBSIZE") // a read barrier
 		got, err := n.Client().ConfigGet(ctx, "*").Result()
 		proc.Must(m.t, err)
+		var logins []string
+		var replies string
 		for _, name := range m.names() {
 			want := m.inForce(n, name)
 			if isSetting(name) {
@@ -338,8 +344,14 @@ func (m *editModel) check() {
 				continue
 			}
 			for _, password := range modelPasswords {
-				wantLogin(m.t, n.Node, strings.Replace(name, "requirepass", "default", 1), password, password == want)
+				logins = append(logins, "AUTH "+strings.Replace(name, "requirepass", "default", 1)+" "+password)
+				replies += map[bool]string{true: "+OK\r\n", false: wrongPass}[password == want]
 			}
 		}
+		c := dialAs(m.t, n.Node, "", "")
+		if got := c.last(logins...)(); got != replies {
+			m.t.Fatalf("%s: %q: got %q, want %q", n.ID, logins, got, replies)
+		}
+		c.Close()
 	}
 }

@@ -261,7 +261,7 @@ func TestValuesInForceAreExplained(t *testing.T) {
 		"1gb": {"maxmemory 2147483648 an edit of the configuration of node2; the configured value is older", "warning: maxmemory is configured differently on node2"},
 		"3gb": {"maxmemory 2147483648 an edit of the configuration of node2; edited, so the next start changes it"},
 	} {
-		proc.Eventually(t, proc.Timeout, "raftkv config explains maxmemory", func() error {
+		proc.Eventually(t, proc.Timeout, "raftkv config explains maxmemory", proc.WithBackoff(func() error {
 			cmd := exec.Command(proc.Build(t), "config", "--node-id", first.ID, "--data-dir", first.Dir, "--maxmemory", flag)
 			cmd.Env = proc.Environ()
 			out, err := cmd.CombinedOutput()
@@ -271,7 +271,7 @@ func TestValuesInForceAreExplained(t *testing.T) {
 				}
 			}
 			return nil
-		})
+		}))
 	}
 }
 

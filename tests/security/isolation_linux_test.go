@@ -12,7 +12,7 @@ import (
 )
 
 func startForwarding(t *testing.T) *proc.Cluster {
-	return proc.StartCluster(t, 2, append([]string{"--follower-mode", "forward", "--maxclients", "11000"}, longTimeouts...)...)
+	return proc.StartCluster(t, 2, "--follower-mode", "forward", "--maxclients", "11000")
 }
 
 // openClients connects clients that each send a command.

@@ -24,7 +24,7 @@ func token(t *testing.T, n *proc.Node, args ...any) string {
 // joiner returns a node that joins with token, which may be empty.
 func joiner(t *testing.T, id, at, token string) *proc.Node {
 	t.Helper()
-	n := proc.NewNode(t, id, append([]string{"--join", at}, longTimeouts...)...)
+	n := proc.NewNode(t, id, "--join", at)
 	if token != "" {
 		n.Env = append(n.Env, "RAFTKV_JOIN_TOKEN="+token)
 	}
@@ -69,7 +69,7 @@ func noSecrets(t *testing.T, c *proc.Cluster, tokens ...string) {
 // TestTokenOnFreshNode checks that creating a token can be a cluster's first write.
 func TestTokenOnFreshNode(t *testing.T) {
 	t.Parallel()
-	n1 := proc.NewNode(t, "node1", longTimeouts...).Start().WaitReady(proc.Timeout)
+	n1 := proc.NewNode(t, "node1").Start().WaitReady(proc.Timeout)
 	none := n1.MustDo("RAFT.TOKEN", "LIST").(map[any]any)
 	if none["required"] != "no" || len(none["tokens"].([]any)) != 0 {
 		t.Errorf("RAFT.TOKEN LIST at first: %v", none)

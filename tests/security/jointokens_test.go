@@ -16,7 +16,7 @@ const byJoining = "joining"
 // admits one node through any member, even after a full restart.
 func TestJoinTokens(t *testing.T) {
 	t.Parallel()
-	c := proc.StartCluster(t, 3, longTimeouts...)
+	c := proc.StartCluster(t, 3)
 	w := observe(t, c)
 	follower := c.Follower()
 	first := token(t, follower) // created on a follower, valid on all nodes
@@ -78,7 +78,7 @@ func TestJoinTokens(t *testing.T) {
 	noSecrets(t, c, first, second, third)
 
 	// An operator needs no token, and can turn tokens off.
-	n6 := proc.NewNode(t, "node6", longTimeouts...).Start().WaitReady(proc.Timeout)
+	n6 := proc.NewNode(t, "node6").Start().WaitReady(proc.Timeout)
 	leader.MustDo("RAFT.JOIN", "node6", n6.Raft)
 	c.Add(n6)
 	c.WaitVoters(6)
@@ -88,12 +88,8 @@ func TestJoinTokens(t *testing.T) {
 	c.WaitVoters(7)
 }
 
-// TestTokenWithTLS checks that a node needs both the certificate and the token.
-func TestTokenWithTLS(t *testing.T) {
-	t.Parallel()
-	a, foreign := certs(t), certs(t)
-	c := a.cluster(t)
-	w := observe(t, c)
+// joinersWithToken checks that a node needs both the certificate and the token.
+func (w *observer) joinersWithToken(t *testing.T, a, foreign authority) {
 	secret := token(t, w.leader)
 	const where = "joining, TLS"
 	w.attack(t, where, "a good token and a foreign certificate", func(t *testing.T) (string, string) {
@@ -110,7 +106,7 @@ func TestTokenWithTLS(t *testing.T) {
 		return "raftkv --join", refused(t, uninvited, "a join token is needed")
 	})
 	w.stop()
-	n := a.node(t, "node4", append(longTimeouts, "--join", w.leader.Raft, "--join-token", secret)...).Start()
-	c.Add(n)
-	c.WaitVoters(4)
+	n := a.node(t, "node4", "--join", w.leader.Raft, "--join-token", secret).Start()
+	w.c.Add(n)
+	w.c.WaitVoters(4)
 }

@@ -48,13 +48,14 @@ var peerPorts = map[string]func(*testing.T, *observer, port){
 }
 
 // TestEveryPortNeedsCredentials opens every port that a node declares, and tries every command and every HTTP route on
-// them without credentials. A new port, command or route needs no change here, unless it is to be public.
+// them without credentials. A new port, command or route needs no change here, unless it is to be public. The test
+// then tries malformed paths, wrong passwords and the wrong protocol.
 func TestEveryPortNeedsCredentials(t *testing.T) {
 	t.Parallel()
 	settings, portsOf := portSettings(t), map[*proc.Node][]port{}
 	var nodes []*proc.Node
 	for _, id := range []string{"node1", "node2", "node3"} {
-		n := proc.NewNode(t, id, longTimeouts...)
+		n := proc.NewNode(t, id)
 		n.Env, n.Password = []string{"RAFTKV_REQUIREPASS=" + password}, password
 		nodes, portsOf[n] = append(nodes, n), openPorts(t, n, settings)
 	}
@@ -86,6 +87,9 @@ func TestEveryPortNeedsCredentials(t *testing.T) {
 		}
 		return "/proc/PID/fd and /proc/net: every socket that a node listens on", "none"
 	})
+	w.unauthenticatedRequests(t)
+	w.wrongUsers(t)
+	w.crossProtocol(t)
 }
 
 // portSettings returns the names of the settings that open a port.
@@ -128,7 +132,8 @@ func (p port) dial(t *testing.T) *client {
 	conn, err := net.Dial(p.network, p.addr)
 	proc.Must(t, err)
 	t.Cleanup(func() { conn.Close() })
-	return &client{Conn: respclient.New(conn, proc.Timeout), t: t, ask: line("AUTH", mark, mark), end: wrongPass}
+	// A failed login would cost a read barrier.
+	return &client{Conn: respclient.New(conn, proc.Timeout), t: t, ask: line("AUTH", mark, mark, mark), end: "-ERR syntax error\r\n"}
 }
 
 // tryClientPort finds out which protocol a port speaks, and tries all its requests.
@@ -149,26 +154,30 @@ func tryClientPort(t *testing.T, w *observer, p port) {
 var onlyRefusals = regexp.MustCompile(`^(-((EXECABORT Transaction discarded because of: )?NOAUTH |ERR unknown command ).*\r\n)+$`)
 
 func tryCommands(t *testing.T, p port, list []declared) {
-	c := p.dial(t)
+	var closed [][]string
 	for _, d := range list {
 		name, words := strings.Join(d.words, " "), d.anyLine("key1")
-		if withoutCredentials[name] != "" {
-			other := p.dial(t) // the command may close it
-			proc.Must(t, other.Send(line(words...)+line("GET", "key1")+line("QUIT")))
-			if got, _ := other.ReadAll(); got == "" || strings.Contains(got, "value1") || strings.Contains(got, "MOVED") {
-				t.Errorf("GET after %s on %v: %q", name, p, got)
-			}
+		if withoutCredentials[name] == "" {
+			closed = append(closed, words)
 			continue
 		}
-		for _, f := range forms {
-			if f.name == "in RESP3" { // HELLO itself requires authentication
-				continue
-			}
+		c := p.dial(t) // the command may close it
+		proc.Must(t, c.Send(line(words...)+line("GET", "key1")+line("QUIT")))
+		if got, _ := c.ReadAll(); got == "" || strings.Contains(got, "value1") || strings.Contains(got, "MOVED") {
+			t.Errorf("GET after %s on %v: %q", name, p, got)
+		}
+	}
+	eachForm(func(f form) {
+		if f.name == "in RESP3" { // HELLO itself requires authentication
+			return
+		}
+		c := p.dial(t)
+		for _, words := range closed {
 			if got := c.send(f.raw(words)); !onlyRefusals.MatchString(got) {
 				t.Errorf("%s on %v, %s: %q", words, p, f.name, got)
 			}
 		}
-	}
+	})
 }
 
 func tryRoutes(t *testing.T, p port) {

@@ -124,7 +124,7 @@ const (
 // cluster secret.
 func TestRaftPortWithoutTLS(t *testing.T) {
 	t.Parallel()
-	c := proc.StartCluster(t, 3, longTimeouts...)
+	c := proc.StartCluster(t, 3)
 	w := observe(t, c)
 	other := c.Follower()
 	for _, try := range []struct {
@@ -190,15 +190,23 @@ func sendGarbage(t *testing.T, addr string) string {
 	return fmt.Sprintf("RESP, HTTP, TLS records, noise up to 1 MiB: %d kinds", len(say))
 }
 
-// TestForgedEntriesWithTLS checks that reaching the log requires a node certificate, and that nodes
-// cannot impersonate each other.
-func TestForgedEntriesWithTLS(t *testing.T) {
+// TestAttacksWithTLS attacks the ports of a cluster with TLS, and tries to join it.
+func TestAttacksWithTLS(t *testing.T) {
 	t.Parallel()
 	a, foreign := certs(t), certs(t)
-	a.sign(t, "late", expired("node2"))
-	c := a.cluster(t)
-	w := observe(t, c)
-	other := c.Follower()
+	a.sign(t, "late", expired(""))
+	a.sign(t, "late-node", expired("node2"))
+	w := observe(t, a.cluster(t))
+	w.forgedEntries(t, a, foreign)
+	w.clientsWithoutCertificate(t, a, foreign)
+	w.joinersWithWrongCertificates(t, a, foreign)
+	w.joinersWithToken(t, a, foreign)
+}
+
+// forgedEntries checks that reaching the log requires a node certificate, and that nodes
+// cannot impersonate each other.
+func (w *observer) forgedEntries(t *testing.T, a, foreign authority) {
+	other := w.c.Follower()
 	f := forgery{other.ID, w.leader.ID, w.status.ClusterID}
 	dialTLS := func(config *tls.Config) net.Conn {
 		config.InsecureSkipVerify = true
@@ -212,7 +220,7 @@ func TestForgedEntriesWithTLS(t *testing.T) {
 		{"no certificate", handshake, a.client(t)},
 		{"a client's certificate", handshake, a.client(t, "client-app")},
 		{"another CA's certificate", handshake, foreign.client(t, other.ID)},
-		{"an expired certificate", handshake, a.client(t, "late")},
+		{"an expired certificate", handshake, a.client(t, "late-node")},
 		{"another node's certificate", "shows the certificate of another node", a.client(t, "node4")},
 		{"the leader's own certificate", "shows the certificate of another node", a.client(t, w.leader.ID)},
 		{"TLS 1.1, the right certificate", handshake, &tls.Config{MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11, GetClientCertificate: a.client(t, other.ID).GetClientCertificate}},
@@ -247,17 +255,11 @@ func TestForgedEntriesWithTLS(t *testing.T) {
 		}
 		return fmt.Sprintf("AppendEntries of term %d", forgedTerm), got
 	})
-	w.stop()
 }
 
-// TestNodesWithWrongCertificatesDoNotJoin checks that the node logs the cause in one line and that
+// joinersWithWrongCertificates checks that the node logs the cause in one line and that
 // the cluster is unchanged.
-func TestNodesWithWrongCertificatesDoNotJoin(t *testing.T) {
-	t.Parallel()
-	a, foreign := certs(t), certs(t)
-	a.sign(t, "late", expired(""))
-	c := a.cluster(t)
-	w := observe(t, c)
+func (w *observer) joinersWithWrongCertificates(t *testing.T, a, foreign authority) {
 	const where = "joining, TLS"
 	for _, try := range []struct {
 		name, want string
@@ -296,8 +298,4 @@ func TestNodesWithWrongCertificatesDoNotJoin(t *testing.T) {
 			return "raftkv --join", "the joiner does not even start: " + strings.ReplaceAll(try.want, `\"`, `"`)
 		})
 	}
-	w.stop()
-	n := a.node(t, "node4", "--join", w.leader.Raft).Start()
-	c.Add(n)
-	c.WaitVoters(4)
 }

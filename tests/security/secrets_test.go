@@ -29,7 +29,7 @@ const (
 // verbose logging, then searches all readable output for them.
 func TestPasswordsDoNotLeak(t *testing.T) {
 	t.Parallel()
-	c := startWithPassword(t, append(slices.Clone(longTimeouts), "--enable-debug-command", "yes", "--log-level", "debug", "--slowlog-log-slower-than", "0", "--slowlog-max-len", "100000")...)
+	c := startWithPassword(t, "--enable-debug-command", "yes", "--log-level", "debug", "--slowlog-log-slower-than", "0", "--slowlog-max-len", "100000")
 	w := observe(t, c)
 	var replies []string // replies to clients
 	monitors := map[*proc.Node]*client{}

@@ -14,7 +14,6 @@ import (
 func TestUserChangesAcrossBinaries(t *testing.T) {
 	t.Parallel()
 	start := func(flags ...string) *proc.Cluster {
-		flags = append(flags, longTimeouts...)
 		old := proc.NewNode(t, "old", flags...)
 		old.Binary = proc.BuildVersion12(t)
 		return proc.StartClusterOf(t, old, proc.NewNode(t, "new", flags...))

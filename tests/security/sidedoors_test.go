@@ -85,7 +85,7 @@ func TestStatusReportsAnOpenMember(t *testing.T) {
 	t.Parallel()
 	closed, open := proc.NewNode(t, "node1", "--requirepass", password), proc.NewNode(t, "node2")
 	closed.Password, open.Password = password, password
-	closed.Flags, open.Flags = append(closed.Flags, longTimeouts...), slices.Concat(joinPassword, longTimeouts)
+	open.Flags = slices.Clone(joinPassword)
 	proc.StartClusterOf(t, closed, open)
 	awaitReply(t, closed, "WARNING [users-differ] The configuration of node2 lacks the cluster's password", "RAFT.DOCTOR")
 	if got := fmt.Sprint(closed.MustDo("RAFT.DOCTOR", "JSON")); strings.Contains(got, `"digest"`) {
@@ -134,7 +134,7 @@ func TestRecoveryThatOpensNeedsConfirmation(t *testing.T) {
 
 func TestRecoveryFromAnOpenMemberNeedsConfirmation(t *testing.T) {
 	t.Parallel()
-	open, closed := proc.NewNode(t, "node1", longTimeouts...), proc.NewNode(t, "node2", append([]string{"--requirepass", password}, longTimeouts...)...)
+	open, closed := proc.NewNode(t, "node1"), proc.NewNode(t, "node2", "--requirepass", password)
 	closed.Password = password
 	open.Start().WaitReady(proc.Timeout).MustDo("ACL", "SETUSER", "joiner", "on", ">"+password, "+raft.join")
 	proc.ClusterOf(t, open, closed.Start("--join", open.Raft)).WaitVoters(2)

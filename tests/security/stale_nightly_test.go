@@ -13,7 +13,7 @@ func TestUpgradedMemberServesWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 	var nodes []*proc.Node
 	for _, id := range []string{"node1", "node2"} {
-		n := proc.NewNode(t, id, append([]string{"--requirepass", password}, longTimeouts...)...)
+		n := proc.NewNode(t, id, "--requirepass", password)
 		n.Binary, n.Password = proc.BuildVersion12(t), password
 		nodes = append(nodes, n)
 	}

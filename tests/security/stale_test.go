@@ -132,7 +132,7 @@ func TestJoiningNodeFailsClosed(t *testing.T) {
 	leader.MustDo("SET", "k", "v")
 	setPassword(t, c, password)
 	leader.Signal(syscall.SIGSTOP)
-	n := proc.NewNode(t, "node2", "--join", leader.Raft, "--follower-mode", "forward").Start()
+	n := proc.NewNode(t, "node2", "--join", leader.Raft, "--follower-mode", "forward", "--leader-wait", "3s").Start()
 	awaitListening(t, n)
 	var pending []func() string
 	for _, command := range []string{"GET k", "PSUBSCRIBE *", recreateBoss} {

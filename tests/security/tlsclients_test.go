@@ -8,14 +8,9 @@ import (
 	"testing"
 )
 
-// TestClientsWithoutCertificate checks that clients without a certificate from the CA are always
+// clientsWithoutCertificate checks that clients without a certificate from the CA are always
 // refused.
-func TestClientsWithoutCertificate(t *testing.T) {
-	t.Parallel()
-	a, foreign := certs(t), certs(t)
-	a.sign(t, "late", expired(""))
-	c := a.cluster(t)
-	w := observe(t, c)
+func (w *observer) clientsWithoutCertificate(t *testing.T, a, foreign authority) {
 	for _, try := range []struct {
 		name   string
 		config *tls.Config

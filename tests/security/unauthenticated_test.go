@@ -36,16 +36,6 @@ func startWithPassword(t *testing.T, flags ...string) *proc.Cluster {
 	return proc.StartClusterOf(t, nodes...)
 }
 
-// TestUnauthenticatedClients checks that wrong passwords, malformed paths and requests in the wrong
-// protocol are refused. TestEveryPortNeedsCredentials covers the valid requests.
-func TestUnauthenticatedClients(t *testing.T) {
-	t.Parallel()
-	w := observe(t, startWithPassword(t, longTimeouts...))
-	w.unauthenticatedRequests(t)
-	w.wrongUsers(t)
-	w.crossProtocol(t)
-}
-
 // unauthenticatedRequests checks that only the two health probes respond over HTTP, and in
 // particular not pprof.
 func (w *observer) unauthenticatedRequests(t *testing.T) {

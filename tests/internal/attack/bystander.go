@@ -15,9 +15,6 @@ import (
 // Key is the key that the Bystander writes and reads.
 const Key = "other"
 
-// Timeout bounds waits for operations that take milliseconds on an idle machine.
-const Timeout = 30 * time.Second
-
 // Bystander is a well-behaved client. It writes and reads Key sequentially and checks each reply
 // byte for byte.
 type Bystander struct {
@@ -31,12 +28,18 @@ type Bystander struct {
 	waits []time.Duration // guarded by mu
 }
 
-// StartBystander runs a Bystander until the test ends. conn must already be authenticated and may
-// use TLS. If reads is set, the Bystander writes once and then only reads, for tests in which
-// writes are refused.
-func StartBystander(tb testing.TB, conn net.Conn, reads bool) *Bystander {
+// A Load describes what a Bystander sends.
+type Load struct {
+	// OnlyReads makes it write once and then only read, for tests in which writes are refused.
+	OnlyReads bool
+	// Dense makes it send enough commands for a percentile of their latencies.
+	Dense bool
+}
+
+// StartBystander runs a Bystander until the test ends. conn must already be authenticated and may use TLS.
+func StartBystander(tb testing.TB, conn net.Conn, load Load) *Bystander {
 	tb.Helper()
-	o := &Bystander{tb: tb, conn: respclient.New(conn, Timeout), ended: make(chan struct{}), ending: make(chan struct{})}
+	o := &Bystander{tb: tb, conn: respclient.New(conn, proc.Timeout), ended: make(chan struct{}), ending: make(chan struct{})}
 	if err := o.conn.RoundTrip("SET "+Key+" 12345678\r\n", "+OK\r\n"); err != nil {
 		tb.Fatal(err)
 	}
@@ -45,17 +48,21 @@ func StartBystander(tb testing.TB, conn net.Conn, reads bool) *Bystander {
 		o.end()
 		<-o.ended
 	})
-	go o.run(reads)
+	go o.run(load)
 	return o
 }
 
-func (o *Bystander) run(reads bool) {
+func (o *Bystander) run(load Load) {
 	defer close(o.ended)
+	reads, pause := load.OnlyReads, 25*time.Millisecond
+	if load.Dense {
+		pause = 2 * time.Millisecond
+	}
 	for i := 0; ; i++ {
 		select {
 		case <-o.ending:
 			return
-		case <-time.After(2 * time.Millisecond): // keep the load light
+		case <-time.After(pause):
 		}
 		value, first, want := fmt.Sprintf("%08d", i), "GET "+Key+"\r\n", "$8\r\n12345678\r\n"
 		begin := time.Now()
@@ -90,7 +97,7 @@ func (o *Bystander) Replies() int {
 // AtLeast waits for at least n replies.
 func (o *Bystander) AtLeast(tb testing.TB, n int) {
 	tb.Helper()
-	proc.Eventually(tb, time.Minute, "bystander replies", func() error {
+	proc.Eventually(tb, proc.Timeout, "bystander replies", func() error {
 		select {
 		case <-o.ended:
 			tb.Fatal("bystander client stopped")
@@ -109,11 +116,9 @@ func (o *Bystander) Stop() {
 	<-o.ended
 }
 
-// Latencies returns the sorted command latencies, skipping the first from commands.
-func (o *Bystander) Latencies(from int) []time.Duration {
+// Latencies returns the sorted command latencies.
+func (o *Bystander) Latencies() []time.Duration {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	waits := slices.Clone(o.waits[from:])
-	slices.Sort(waits)
-	return waits
+	return slices.Sorted(slices.Values(o.waits))
 }
