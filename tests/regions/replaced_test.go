@@ -51,10 +51,11 @@ func TestFailbackIgnoresReplacedCluster(t *testing.T) {
 	awaitReply(t, east[0], "yes", "GET", "later")
 }
 
-// A failback is interrupted when the node has dropped its old users, but has not been added.
+// A failback is interrupted when the node has dropped its old users, but has not been added. The node then delays each
+// login by its leader wait, which is longer than the tools wait for other nodes.
 func TestFailbackResumesWithoutUsers(t *testing.T) {
 	t.Parallel()
-	old := proc.StartCluster(t, 1)
+	old := proc.StartCluster(t, 1, "--leader-wait", "6s")
 	east, west := old.Nodes, addLearners(t, old, 1)
 	east[0].MustDo("ACL", "SETUSER", "default", "resetpass", ">secret")
 	east[0].SetPassword("secret")
@@ -66,5 +67,5 @@ func TestFailbackResumesWithoutUsers(t *testing.T) {
 	_, _ = east[0].Do("RAFT.PROMOTE", "REJOIN", status(t, west[0]).ClusterID, west[0].Raft) // the restart can overtake the reply
 	awaitReply(t, east[0], "lacks its cluster's users", "AUTH", "secret")
 	wantTool(t, 1, "node1 has no data, and is waiting for the leader", east, "promote", "--isolated")
-	wantTool(t, 0, "the voters are node1", east, "failback", "--via", west[0].RESP, "--wait", "1m")
+	wantTool(t, 0, "the voters are node1", east, "failback", "--via", west[0].RESP, "--wait", "2m")
 }

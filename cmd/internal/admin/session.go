@@ -32,6 +32,9 @@ func (noAnswerError) Is(target error) bool { return target == ErrNoAnswer }
 
 // A Session is a connection to one member at a time. It is not safe for concurrent use.
 type Session struct {
+	// ConnectTimeout bounds a connection attempt and its login; 0 means QueryTimeout.
+	ConnectTimeout time.Duration
+
 	seed client.Address
 	// nodes lists the seed and the other members of the last report. The first is the current node.
 	nodes []client.Address
@@ -128,7 +131,7 @@ func (s *Session) connect(ctx context.Context) error {
 	// The connection lives as long as the context of its dial, so that context is canceled only to
 	// abort the attempt.
 	lifetime, abort := context.WithCancel(context.Background())
-	attempt, cancel := context.WithTimeout(ctx, QueryTimeout)
+	attempt, cancel := context.WithTimeout(ctx, cmp.Or(s.ConnectTimeout, QueryTimeout))
 	defer cancel()
 	defer context.AfterFunc(attempt, abort)()
 	conn, err := client.Dial(lifetime, s.nodes[0])

@@ -24,6 +24,8 @@ const (
 	pollInterval = 100 * time.Millisecond
 	// requestTimeout exceeds the 30 s for which RAFT.JOIN waits for a learner to catch up.
 	requestTimeout = time.Minute
+	// loginTimeout exceeds the 10 s for which a node with --network wan delays a login while it lacks its cluster's users.
+	loginTimeout = 15 * time.Second
 	// restartTimeout is how long a named node may refuse connections at the start of a run. An interrupted
 	// run may have made it restart.
 	restartTimeout = 3 * time.Second
@@ -157,7 +159,8 @@ func (r *run) close() {
 func (r *run) inspect(ctx context.Context, addrs []client.Address, options ...string) (groups []*group, err error) {
 	var nodes []*node
 	for _, addr := range addrs {
-		nodes = append(nodes, r.open(addr))
+		n := r.open(addr)
+		n.session.ConnectTimeout, nodes = loginTimeout, append(nodes, n)
 	}
 	began := time.Now()
 	err = each(nodes, func(n *node) error {
