@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -80,6 +81,7 @@ func TestPromoteAllGroups(t *testing.T) {
 			}
 
 			signal(syscall.SIGCONT, both(s.east)...)
+			wantNoSlots(t, both(s.east))
 			wantTool(t, 0, "Group g2: the voters are node1", both(s.east), "failback", "--wait", "1m")
 			awaitReply(t, s.east["g2"], "new", "GET", "bar")
 			awaitReply(t, s.east["home"], s.east["g2"].RESP, "GET", "bar")
@@ -129,4 +131,19 @@ func TestHomeMissedTheFirstAdd(t *testing.T) {
 	wantTool(t, 0, "accepts writes", west, "promote", "--isolated", "--wait", "1m")
 	awaitReply(t, west[1], "old", "GET", "foo")
 	wantReply(t, home, "MOVED", "GET", "foo")
+}
+
+// wantNoSlots checks that nodes retire, and then offer no slots.
+func wantNoSlots(t *testing.T, nodes []*proc.Node) {
+	t.Helper()
+	awaitRole(t, "retired", nodes...)
+	for _, n := range nodes {
+		wantReply(t, n, "cluster_state:fail", "CLUSTER", "INFO")
+		for _, args := range [][]any{{"CLUSTER", "SLOTS"}, {"GET", "a"}, {"GET", "b"}} {
+			wantReply(t, n, "CLUSTERDOWN This node is retired", args...)
+		}
+		if nodes := n.MustDo("CLUSTER", "NODES").(string); strings.Contains(nodes, "master") {
+			t.Errorf("got a master: %s", nodes)
+		}
+	}
 }

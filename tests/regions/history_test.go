@@ -121,24 +121,6 @@ func TestWipedVoterAfterRecover(t *testing.T) {
 	awaitRole(t, "retired", east)
 }
 
-func TestRetiredNodesOfferNoSlots(t *testing.T) {
-	t.Parallel()
-	s := startTwoGroups(t)
-	signal(syscall.SIGSTOP, both(s.east)...)
-	wantTool(t, 0, "accepts writes", both(s.west), "promote", "--isolated", "--wait", "1m")
-	signal(syscall.SIGCONT, both(s.east)...)
-	awaitRole(t, "retired", both(s.east)...)
-	for _, n := range both(s.east) {
-		wantReply(t, n, "cluster_state:fail", "CLUSTER", "INFO")
-		for _, args := range [][]any{{"CLUSTER", "SLOTS"}, {"GET", "a"}, {"GET", "b"}} {
-			wantReply(t, n, "CLUSTERDOWN This node is retired", args...)
-		}
-		if nodes := n.MustDo("CLUSTER", "NODES").(string); strings.Contains(nodes, "master") {
-			t.Errorf("got a master: %s", nodes)
-		}
-	}
-}
-
 // The old voter keeps running from the lost writes to the end of the failback.
 func TestFailbackDropsLostHistory(t *testing.T) {
 	t.Parallel()

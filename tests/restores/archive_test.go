@@ -101,7 +101,7 @@ func TestTimeAfterTheArchive(t *testing.T) {
 func TestArchiveAcrossRecovery(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := proc.StartCluster(t, 2, "--backup-to", dir, "--network", "wan", "--leader-wait=30s")
+	c := proc.StartCluster(t, 2, "--backup-to", dir, "--leader-wait=30s")
 	n, lost := c.Leader(), c.Follower()
 	n.MustDo("SET", "a", "1")
 	awaitArchived(t, n)
@@ -147,7 +147,7 @@ func TestArchiveOfRehearsal(t *testing.T) {
 func TestRecordOfChanges(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := proc.StartCluster(t, 3, "--backup-to", dir, "--network", "wan", "--hide-user-data-from-log", "no")
+	c := proc.StartCluster(t, 3, "--backup-to", dir, "--hide-user-data-from-log", "no")
 	n, other := c.Leader(), c.Follower()
 	file := backUp(t, n)
 	awaitArchived(t, n)

@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
@@ -52,13 +51,7 @@ func wantReply(t *testing.T, n *proc.Node, pattern string, lines ...string) {
 
 func await(t *testing.T, pattern string, get func() string) {
 	t.Helper()
-	proc.Eventually(t, 2*proc.Timeout, pattern, func() error {
-		err := match(get(), pattern)
-		if err != nil {
-			time.Sleep(100 * time.Millisecond)
-		}
-		return err
-	})
+	proc.Eventually(t, 2*proc.Timeout, pattern, proc.WithBackoff(func() error { return match(get(), pattern) }))
 }
 
 func awaitReply(t *testing.T, n *proc.Node, pattern, line string) {
