@@ -8,7 +8,8 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
-// These bursts exceed a node's queues too: a follower forwards 128 MiB of chunked commands, and a leader starts 256 MiB.
+// These bursts also exceed the 128 MiB of chunked commands that a follower forwards, and the 256 MiB that a leader
+// starts.
 func TestLargeBurstsWait(t *testing.T) {
 	c := startOnDisk(t, "--follower-mode", "forward", "--leader-wait", "30s")
 	for _, tt := range []struct {

@@ -36,8 +36,8 @@ func scenarioName(scenario any) string {
 }
 
 // Reset prepares the cluster for the next scenario. It restarts the nodes that are down, waits until the blocked and
-// subscribed clients have left, and deletes all keys. It then takes snapshots, so that a restart replays only the entries
-// of its own scenario. Settings, users and scripts remain.
+// subscribed clients have left, and deletes all keys. It then takes snapshots, so that a restart replays only the
+// entries of its own scenario. Settings, users and scripts remain.
 func (c *Cluster) Reset() {
 	c.tb.Helper()
 	c.restart()
