@@ -100,9 +100,6 @@ func (a *applier) Apply(l *raft.Log) any {
 		a.proposalForwarder.Leader.Progress(l.Term, l.Index)
 	}
 	a.outbox.Queue.Busy()
-	if faults.On(faults.Poison) {
-		poison.StallBefore(b)
-	}
 	began := time.Now()
 	var cut entry.Cut
 	a.state.Applied.Busy.Store(true)

@@ -42,7 +42,7 @@ const (
 	// StaleBackup makes each backup contain the state as of the node's previous backup.
 	StaleBackup Switch = "stale-backup"
 	// Poison makes writes to certain keys crash or stall every process that applies them. See
-	// Detonate and poison.StallBefore.
+	// Detonate.
 	Poison Switch = "poison"
 )
 
