@@ -26,7 +26,6 @@ const (
 // BullMQ keeps a hash for each job, a list of the waiting jobs and a stream of events. Its hash tag puts them into one
 // slot, so a cluster client drains the queue at the slot's new owner.
 func TestBullMQBacklogExceedsMemory(t *testing.T) {
-	need(t, "node", "-e", `require("bullmq")`)
 	b := newBacklog(t, "{bull}:backlog:wait", backlogSize{limitMiB: 192, jobBytes: 32 << 10})
 	b.env = append(b.env, "CLUSTER=1")
 	b.fill("node", "bullmq_backlog.js", "add")
@@ -43,7 +42,6 @@ func TestBullMQBacklogExceedsMemory(t *testing.T) {
 // Sidekiq keeps all jobs in one list. It does not work with several groups, so the list moves to a second group and back
 // before the worker starts.
 func TestSidekiqBacklogExceedsMemory(t *testing.T) {
-	need(t, "sidekiq", "--version")
 	b := newBacklog(t, "queue:default", backlogSize{limitMiB: 128, jobBytes: 4 << 10}, "--follower-mode", "forward")
 	b.fill("ruby", "-r", "./sidekiq_backlog.rb", "-e", "add")
 	b.moveToNewGroup()
@@ -80,7 +78,7 @@ func newBacklog(t *testing.T, list string, size backlogSize, flags ...string) *b
 		t: t, list: list,
 		limit:    int64(proc.EnvInt(t, "RAFTKV_TEST_LIMIT_MB", size.limitMiB)) << 20,
 		jobBytes: int64(proc.EnvInt(t, "RAFTKV_TEST_JOB_BYTES", size.jobBytes)),
-		flags:    append(flags, "--data-tiering", "yes", "--network", "wan"), // wan avoids elections on a busy machine
+		flags:    append(flags, "--data-tiering", "yes"),
 	}
 	b.env = []string{fmt.Sprint("JOB_BYTES=", b.jobBytes)}
 	b.home = b.startGroup("home")

@@ -13,7 +13,6 @@ import (
 // current leader.
 func TestPHPThroughFailover(t *testing.T) {
 	t.Parallel()
-	need(t, "php", "-r", "new Redis;")
 	c := proc.StartCluster(t, 3)
 	const request = `
 		$redis = new RedisCluster(null, explode(" ", getenv("REDIS_NODES")));

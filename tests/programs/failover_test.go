@@ -94,7 +94,6 @@ func subscribeGoRedis(t *testing.T, c *proc.Cluster) <-chan string {
 }
 
 func subscribeIORedis(t *testing.T, c *proc.Cluster) <-chan string {
-	need(t, "node", "-e", `require("ioredis")`)
 	cmd := program(c, "node", "subscriber.js")
 	out, err := cmd.StdoutPipe()
 	proc.Must(t, err)
@@ -119,14 +118,12 @@ func subscribeIORedis(t *testing.T, c *proc.Cluster) <-chan string {
 func TestScriptsThroughFailover(t *testing.T) {
 	t.Parallel()
 	t.Run("BullMQ", func(t *testing.T) {
-		need(t, "node", "-e", `require("bullmq")`)
 		lines := runWithKills(t, proc.StartCluster(t, 3), 100, "bullmq_failover.js", "300")
 		if last := lines[len(lines)-1]; last != "300" {
 			t.Errorf("%s of 300 jobs were done", last)
 		}
 	})
 	t.Run("rate-limiter-flexible", func(t *testing.T) {
-		need(t, "node", "-e", `require("rate-limiter-flexible")`)
 		lines := runWithKills(t, proc.StartCluster(t, 3), 200, "limiter_failover.js")
 		if allowed := len(lines) - 1; allowed > 1000 || allowed < 900 { // some replies are lost
 			t.Errorf("%d were allowed, and the limit is 1000", allowed)
@@ -138,7 +135,6 @@ func TestScriptsThroughFailover(t *testing.T) {
 // They still do after a second start has replaced the index.
 func TestRedisOMThroughFailover(t *testing.T) {
 	t.Parallel()
-	need(t, "node", "-e", `require("redis-om")`)
 	c := proc.StartCluster(t, 3)
 	lines := runWithKills(t, c, 30, "om_failover.js", "100", "0")
 	if last := lines[len(lines)-1]; last != "fetched 100" {
@@ -157,7 +153,7 @@ func runWithKills(t *testing.T, c *proc.Cluster, each int, args ...string) (line
 	out, err := cmd.StdoutPipe()
 	proc.Must(t, err)
 	proc.Must(t, cmd.Start())
-	late := time.AfterFunc(2*time.Minute, func() { _ = cmd.Process.Kill() })
+	late := time.AfterFunc(programTimeout, func() { _ = cmd.Process.Kill() })
 	defer late.Stop()
 	var dead *proc.Node
 	for scan := bufio.NewScanner(out); scan.Scan(); {

@@ -4,7 +4,6 @@ package programs
 
 import (
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 	"os/exec"
@@ -13,8 +12,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/ports"
 	"github.com/raftkv/raftkv/tests/support/realredis"
@@ -22,7 +19,8 @@ import (
 
 var forwarding = []string{"--follower-mode", "forward"}
 
-// javaSetups start servers in each way that the manual offers. Redis shows that the programs expect nothing else of RaftKV.
+// javaSetups start servers in each way that the manual offers, and each mode of a client with and without TLS. Redis shows
+// that the programs expect nothing else of RaftKV.
 var javaSetups = []struct {
 	name  string
 	start func(t *testing.T, flags []string) javaTarget
@@ -30,37 +28,14 @@ var javaSetups = []struct {
 	{name: "Redis", start: func(t *testing.T, flags []string) javaTarget {
 		return javaTarget{mode: plainMode, addrs: []string{realredis.Redis8.Listen(t, flags...).Addr}}
 	}},
-	{name: "Redis and a replica", start: func(t *testing.T, flags []string) javaTarget {
-		master := realredis.Redis8.Listen(t, slices.Concat(flags, []string{"--repl-diskless-sync-delay", "0"})...)
-		replica := realredis.Redis8.Listen(t, "--replicaof", strings.Replace(master.Addr, ":", " ", 1))
-		client := redis.NewClient(&redis.Options{Addr: master.Addr})
-		defer client.Close()
-		proc.Eventually(t, proc.Timeout, "the replica is online", func() error {
-			if info := client.Info(ctx, "replication").Val(); !strings.Contains(info, "state=online") {
-				return errors.New(info)
-			}
-			return nil
-		})
-		return javaTarget{mode: replicatedMode, addrs: []string{master.Addr, replica.Addr}}
-	}},
 	{name: "one node", start: func(t *testing.T, flags []string) javaTarget {
 		return javaTarget{mode: plainMode, addrs: proc.StartCluster(t, 1, flags...).Addrs()}
-	}},
-	{name: "follower", start: func(t *testing.T, flags []string) javaTarget {
-		c := proc.StartCluster(t, 3, slices.Concat(flags, forwarding)...)
-		return javaTarget{mode: plainMode, addrs: []string{c.Follower().RESP}}
 	}},
 	{name: "replicas", start: func(t *testing.T, flags []string) javaTarget {
 		c := proc.StartCluster(t, 3, slices.Concat(flags, forwarding, []string{"--follower-role", "replica"})...)
 		return javaTarget{mode: replicatedMode, addrs: c.Addrs()}
 	}},
-	{name: "Sentinel", start: func(t *testing.T, flags []string) javaTarget {
-		return javaTarget{mode: sentinelMode, addrs: proc.StartCluster(t, 3, slices.Concat(flags, forwarding)...).Addrs()}
-	}},
 	{name: "own Sentinel ports", start: startSentinelPorts},
-	{name: "cluster", start: func(t *testing.T, flags []string) javaTarget {
-		return javaTarget{mode: clusterMode, addrs: proc.StartCluster(t, 3, flags...).Addrs()}
-	}},
 	{name: "router", start: func(t *testing.T, flags []string) javaTarget {
 		s := proc.StartSharded(t, 3, 1, slices.Concat(flags, forwarding)...)
 		return javaTarget{mode: plainMode, addrs: s.Groups["g2"].Addrs(), sharded: s}

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/cgroup"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tmpdir"
 )
 
 // A limitedNode is a node under a memory limit that the kernel enforces.
@@ -27,7 +29,9 @@ func newLimitedNode(t *testing.T, id string, limit int64, flags ...string) *limi
 		t.Fatalf("this test needs permission to create a memory cgroup: %v", err)
 	}
 	t.Cleanup(func() { proc.Eventually(t, proc.Timeout, "the cgroup is removed", group.Remove) })
+	disk := tmpdir.OnDisk(t)           // files in memory would count against the limit
 	n := proc.NewNode(t, id, flags...) // its cleanup must run before the cgroup's
+	n.Dir = filepath.Join(disk, "data")
 	n.Spawn = func(cmd *exec.Cmd) error {
 		cmd.Args = append(group.Wrapper(), cmd.Args...)
 		cmd.Path = cmd.Args[0]

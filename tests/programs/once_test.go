@@ -22,7 +22,6 @@ import (
 // depend on kill timing and are only logged. ONCE_KILLS sets the number of kills.
 func TestHooksCountOnce(t *testing.T) {
 	t.Parallel()
-	need(t, "node", "-e", `require("ioredis")`)
 	dir := withHooks(t)
 	build := exec.Command("go", "build", "-o", filepath.Join(dir, "count"), filepath.Join(dir, "count.go"), filepath.Join(dir, "hook.go"))
 	run(t, build)

@@ -12,7 +12,6 @@ import (
 // A Celery worker dies during a job, and another worker takes the job over.
 func TestCeleryWorkerDies(t *testing.T) {
 	t.Parallel()
-	need(t, python, "-c", "import celery, redis")
 	c := proc.StartCluster(t, 3)
 	client := c.Leader().Client()
 	celery := func() *proc.Process {

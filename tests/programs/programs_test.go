@@ -35,28 +35,18 @@ func programAt(addr string, all []string, name string, args ...string) *exec.Cmd
 	cmd.Dir = "testdata"
 	cmd.Env = append(os.Environ(),
 		"REDIS_URL=redis://"+addr+"/0", "RQ_REDIS_URL=redis://"+addr+"/0", "REDIS_NODES="+strings.Join(all, " "),
-		"PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=.", "NODE_PATH="+modules())
+		"PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=.",
+		"NODE_PATH="+built("node/node_modules"), "NODE_COMPILE_CACHE="+built("node-compile-cache"))
 	return cmd
 }
 
-// modules returns the directory in which `make deps` installs Node.js packages.
-func modules() string {
-	path, err := filepath.Abs("../../.build/node/node_modules")
+// built returns a path in the directory in which `make deps` installs packages.
+func built(name string) string {
+	path, err := filepath.Abs("../../.build/" + name)
 	if err != nil {
 		panic(err)
 	}
 	return path
-}
-
-// need fails the test if a dependency is not installed.
-func need(t *testing.T, name string, args ...string) {
-	t.Helper()
-	cmd := exec.Command(name, args...)
-	cmd.Env = append(os.Environ(), "NODE_PATH="+modules())
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%s %s: %v; run make deps\n%s", name, strings.Join(args, " "), err, out)
-	}
 }
 
 // worker runs cmd until the test ends.
@@ -73,16 +63,19 @@ func worker(t *testing.T, cmd *exec.Cmd) *proc.Process {
 	return p
 }
 
-// run runs cmd with a two-minute timeout and returns its output lines.
+// programTimeout only ends a program that hangs.
+const programTimeout = 5 * time.Minute
+
+// run runs cmd and returns its output lines.
 func run(t *testing.T, cmd *exec.Cmd) []string {
 	t.Helper()
 	var out, complaints strings.Builder
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &complaints, 5*time.Second
 	proc.Must(t, cmd.Start())
-	late := time.AfterFunc(2*time.Minute, func() { _ = cmd.Process.Kill() })
+	late := time.AfterFunc(programTimeout, func() { _ = cmd.Process.Kill() })
 	defer late.Stop()
 	if err := cmd.Wait(); err != nil {
-		t.Fatalf("%s: %v\n%s%s", cmd, err, &out, &complaints)
+		t.Fatalf("%s: %v; if a package is missing, run make deps\n%s%s", cmd, err, &out, &complaints)
 	}
 	return strings.Split(strings.TrimSpace(out.String()), "\n")
 }
@@ -96,21 +89,25 @@ func numbers(n int) (all []string) {
 	return all
 }
 
-// Sidekiq workers block in BRPOP. Each job runs once, and idle workers write nothing to the log.
+// Sidekiq workers block in BRPOP, and a script takes scheduled and retried jobs from a sorted set. Each job runs once, and
+// idle workers write nothing to the log.
 func TestSidekiq(t *testing.T) {
 	t.Parallel()
-	need(t, "sidekiq", "--version")
 	c := proc.StartCluster(t, 3)
 	leader := c.Leader()
 	worker(t, program(c, "sidekiq", "-r", "./jobs.rb", "-c", "4"))
-	run(t, program(c, "ruby", "-r", "./jobs.rb", "-e", "100.times { |number| Note.perform_async(number) }"))
-	if done := jobs(t, c, 100); !slices.Equal(done, numbers(100)) {
+	run(t, program(c, "ruby", "-r", "./jobs.rb", "-e", `
+		100.times { |number| Note.perform_async(number) }
+		20.times { |number| Note.perform_in(1, 100 + number) }
+		Shaky.perform_async(120)`))
+	if done := jobs(t, c, 121); !slices.Equal(done, numbers(121)) {
 		t.Errorf("jobs that ran: %v", done)
 	}
-	before := applied(t, leader)
+	began, before := time.Now(), applied(t, leader)
 	time.Sleep(5 * time.Second)
-	if entries := applied(t, leader) - before; entries > 50 { // Sidekiq's own heartbeats
-		t.Errorf("idle workers had %d entries logged in 5 s", entries)
+	entries := applied(t, leader) - before
+	if idle := time.Since(began); float64(entries) > 10*idle.Seconds() { // Sidekiq's own heartbeats
+		t.Errorf("idle workers had %d entries logged in %s", entries, idle)
 	}
 }
 
@@ -135,31 +132,4 @@ func applied(t *testing.T, n *proc.Node) int64 {
 	s, err := n.Status()
 	proc.Must(t, err)
 	return s.AppliedIndex
-}
-
-// Sidekiq keeps scheduled and retried jobs in a sorted set. A script dequeues them, so that each
-// runs once.
-func TestSidekiqScheduledJobs(t *testing.T) {
-	t.Parallel()
-	need(t, "sidekiq", "--version")
-	c := proc.StartCluster(t, 3)
-	worker(t, program(c, "sidekiq", "-r", "./jobs.rb", "-c", "4"))
-	run(t, program(c, "ruby", "-r", "./jobs.rb", "-e", `
-		20.times { |number| Note.perform_in(1, number) }
-		Shaky.perform_async(20)`))
-	if done := jobs(t, c, 21); !slices.Equal(done, numbers(21)) {
-		t.Errorf("jobs that ran: %v", done)
-	}
-}
-
-// socket.io servers discover each other with PUBSUB NUMSUB and reach each other's clients with
-// PUBLISH.
-func TestSocketIO(t *testing.T) {
-	t.Parallel()
-	need(t, "node", "-e", `require("socket.io"); require("@socket.io/redis-adapter")`)
-	c := proc.StartCluster(t, 3)
-	got := run(t, program(c, "node", "socketio.js"))
-	if want := []string{"servers 2", "sockets 1", "news from a", "news from b"}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
 }

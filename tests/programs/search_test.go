@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"io"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -19,10 +18,7 @@ import (
 // leader, they accept their indexes and find all their data.
 func TestSearchFrameworksThroughFailover(t *testing.T) {
 	t.Parallel()
-	redisVL, err := filepath.Abs("../../.build/redisvl/bin/python")
-	proc.Must(t, err)
-	need(t, redisVL, "--version")
-	need(t, "node", "-e", `require.resolve("@langchain/langgraph-checkpoint-redis"); require.resolve("@langchain/redis")`)
+	redisVL := built("redisvl/bin/python")
 	c := proc.StartCluster(t, 3, "--follower-mode", "forward")
 	startAll := func(n *proc.Node, done int) applications {
 		return applications{
@@ -67,7 +63,7 @@ func startApplication(t *testing.T, n *proc.Node, interpreter, script string, do
 	a.in, err = a.cmd.StdinPipe()
 	proc.Must(t, err)
 	proc.Must(t, a.cmd.Start())
-	late := time.AfterFunc(4*time.Minute, func() { _ = a.cmd.Process.Kill() })
+	late := time.AfterFunc(programTimeout, func() { _ = a.cmd.Process.Kill() })
 	t.Cleanup(func() { late.Stop(); _ = a.cmd.Process.Kill(); _ = a.cmd.Wait() })
 	return a
 }

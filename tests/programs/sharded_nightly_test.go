@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -20,13 +19,10 @@ import (
 func TestCeleryOnSeveralGroups(t *testing.T) {
 	t.Parallel()
 	const tag, round = "{celery}", "380 90 8 2 6"
-	interpreter, err := filepath.Abs("../../.build/celery/bin/python")
-	proc.Must(t, err)
-	need(t, interpreter, "-c", "import celery, redis")
 	s := proc.StartSharded(t, 2, 3, "--follower-mode", "forward")
 	entry, slot := s.Home.Follower(), resp.Slot(tag)
 	application := func(prefix string, args ...string) *exec.Cmd {
-		cmd := programAt(entry.RESP, nil, interpreter, args...)
+		cmd := programAt(entry.RESP, nil, built("celery/bin/python"), args...)
 		cmd.Env = append(cmd.Env, "KEY_PREFIX="+prefix)
 		return cmd
 	}

@@ -5,7 +5,6 @@ package programs
 import (
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -18,15 +17,13 @@ import (
 func TestUpstashResetsOnSeveralGroups(t *testing.T) {
 	t.Parallel()
 	const allReset = "fixed reset\nsliding reset\nbucket reset"
-	packages, err := filepath.Abs("../../.build/clients/node/node_modules")
-	proc.Must(t, err)
 	home := proc.StartCluster(t, 1, "--follower-mode", "forward")
 	n := home.Leader()
 	reset := func(mode, want string) {
 		t.Helper()
 		n.MustDo("FLUSHALL")
 		cmd := program(home, "node", "upstash_reset.js", n.URL(""), mode)
-		cmd.Env = append(cmd.Env, "NODE_PATH="+packages)
+		cmd.Env = append(cmd.Env, "NODE_PATH="+built("clients/node/node_modules"))
 		expectOutput(t, cmd, want)
 	}
 	counted := func() bool { return !strings.Contains(fmt.Sprint(n.MustDo("INFO", "cluster")), "cross_slot_calls:0\r") }

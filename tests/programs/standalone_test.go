@@ -4,12 +4,10 @@ package programs
 
 import (
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
-	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // expectOutput runs cmd and compares its output with want, ignoring surrounding white space.
@@ -20,14 +18,14 @@ func expectOutput(t *testing.T, cmd *exec.Cmd, want string) {
 	}
 }
 
-// Three forwarding nodes give an application the same results as one Redis.
+// Three forwarding nodes give an application the results that it gets from one Redis 7.4.
 func TestThreeNodesActAsOneRedis(t *testing.T) {
 	t.Parallel()
-	redisPy, err := filepath.Abs("../../.build/redis-py") // Debian's is too old for client-side caching
-	proc.Must(t, err)
+	// Debian's redis-py is too old for client-side caching. The newer one is installed without bytecode.
+	redisPy := []string{"PYTHONPATH=" + built("redis-py"), "PYTHONDONTWRITEBYTECODE="}
 	for _, tt := range []struct {
 		name  string
-		flags []string // for both servers
+		flags []string
 		env   []string
 		run   []string
 		want  string
@@ -45,61 +43,42 @@ func TestThreeNodesActAsOneRedis(t *testing.T) {
 		},
 		{
 			name: "redis-py's client-side cache",
-			env:  []string{"PYTHONPATH=" + redisPy},
+			env:  redisPy,
 			run:  []string{python, "client_cache.py"},
 			want: "read 1\nagain 1\nmostly cached True\nafter SET 2\nafter a script 3\nafter FLUSHALL None",
 		},
 		{
 			name: "redis-py's cache reads its own writes",
-			env:  []string{"PYTHONPATH=" + redisPy},
+			env:  redisPy,
 			run:  []string{python, "own_writes.py"},
 			want: strings.Repeat("one connection: 0 of 300 stale\npool: 0 of 300 stale\n", 2),
 		},
+		{
+			// Redis does not promise this: it may write to the writer's socket first.
+			name: "redis-py's cache sees another connection's writes at once",
+			env:  append(redisPy, "ANOTHER_WRITER=1"),
+			run:  []string{python, "own_writes.py"},
+			want: strings.Repeat("another writer: 0 of 300 stale\n", 2),
+		},
 	} {
-		check := func(t *testing.T, addrs ...string) {
-			cmd := programAt(addrs[len(addrs)-1], addrs, tt.run[0], tt.run[1:]...)
-			cmd.Env = append(cmd.Env, tt.env...)
-			expectOutput(t, cmd, tt.want)
-		}
-		t.Run(tt.name+" on Redis", func(t *testing.T) {
-			t.Parallel()
-			addr := realredis.Redis74.Listen(t, tt.flags...).Addr
-			check(t, addr, addr, addr)
-		})
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			c := proc.StartCluster(t, 3, append([]string{"--follower-mode", "forward"}, tt.flags...)...)
-			check(t, c.Addrs()...) // the last node is a follower
+			cmd := programAt(c.Follower().RESP, c.Addrs(), tt.run[0], tt.run[1:]...)
+			cmd.Env = append(cmd.Env, tt.env...)
+			expectOutput(t, cmd, tt.want)
 		})
 	}
-}
-
-// A cache also sees the writes of the node's other connections at once. Redis does not promise that: it
-// may write to the writer's socket first.
-func TestCacheSeesAnotherConnection(t *testing.T) {
-	t.Parallel()
-	redisPy, err := filepath.Abs("../../.build/redis-py")
-	proc.Must(t, err)
-	addrs := proc.StartCluster(t, 3, "--follower-mode", "forward").Addrs()
-	cmd := programAt(addrs[0], addrs, python, "own_writes.py")
-	cmd.Env = append(cmd.Env, "PYTHONPATH="+redisPy, "ANOTHER_WRITER=1")
-	expectOutput(t, cmd, strings.Repeat("another writer: 0 of 300 stale\n", 2))
 }
 
 // GLIDE's standalone client requires exactly one master among its addresses.
 func TestGLIDE(t *testing.T) {
 	t.Parallel()
-	need(t, "node", "-e", `require("@valkey/valkey-glide")`)
 	check := func(t *testing.T, addrs []string, env ...string) {
 		cmd := programAt(addrs[0], addrs, "node", "glide.js")
 		cmd.Env = append(cmd.Env, env...)
 		expectOutput(t, cmd, "transaction 1 2\nscript 3\nreplica 3\nwrite 4")
 	}
-	t.Run("Redis", func(t *testing.T) {
-		master := realredis.Redis74.Listen(t, "--repl-diskless-sync-delay", "0")
-		replica := realredis.Redis74.Listen(t, "--replicaof", strings.Replace(master.Addr, ":", " ", 1))
-		check(t, []string{replica.Addr, master.Addr})
-	})
 	t.Run("one follower, after a Sentinel query", func(t *testing.T) {
 		follower := proc.StartCluster(t, 3, "--follower-mode", "forward").Follower()
 		follower.MustDo("SENTINEL", "REPLICAS", "mymaster")

@@ -21,7 +21,6 @@ func TestWorkloadsAtFollower(t *testing.T) {
 	for _, p := range workloads {
 		leader, url := c.Leader(), "redis://"+c.Follower().RESP+"/0"
 		t.Run(p.name, func(t *testing.T) {
-			need(t, p.need[0], p.need[1:]...)
 			atFollower := func(args []string) *exec.Cmd {
 				cmd := program(c, args[0], args[1:]...)
 				cmd.Env = append(cmd.Env, "REDIS_URL="+url, "RQ_REDIS_URL="+url)

@@ -13,7 +13,6 @@ import (
 // workloads lists typical application workloads, with the output they produce on a real Redis.
 var workloads = []struct {
 	name   string
-	need   []string // command that fails if a dependency is missing
 	worker []string // runs in the background
 	run    []string
 	want   string
@@ -22,7 +21,6 @@ var workloads = []struct {
 }{
 	{
 		name: "BullMQ",
-		need: []string{"node", "-e", `require("bullmq")`},
 		run:  []string{"node", "bullmq.js"},
 		want: `
 by priority first second last
@@ -41,7 +39,6 @@ left 0`,
 	},
 	{
 		name: "rate-limiter-flexible",
-		need: []string{"node", "-e", `require("rate-limiter-flexible")`},
 		run:  []string{"node", "limiter.js"},
 		want: `
 allowed 5
@@ -53,7 +50,6 @@ free 3`,
 	{
 		name:    "Celery",
 		listens: true,
-		need:    []string{python, "-c", "import celery, redis"},
 		worker:  []string{python, "-m", "celery", "-A", "shop", "worker", "-c", "2", "-l", "INFO"},
 		run:     []string{python, "celery_calls.py"},
 		want: `
@@ -65,7 +61,6 @@ later True`,
 	},
 	{
 		name:   "RQ",
-		need:   []string{python, "-c", "import rq"},
 		worker: []string{python, "-m", "rq.cli", "worker", "--with-scheduler"},
 		run:    []string{python, "rq_calls.py"},
 		want: `
@@ -77,7 +72,6 @@ emptied 5 0`,
 	},
 	{
 		name: "django-redis",
-		need: []string{python, "-c", "import django_redis"},
 		run:  []string{python, "django_cache.py"},
 		want: `
 pages OrderedDict([('page:1', 'one'), ('page:2', 'two')])
@@ -91,7 +85,6 @@ session 7`,
 	{
 		name:    "channels_redis",
 		listens: true,
-		need:    []string{python, "-c", "import channels_redis"},
 		run:     []string{python, "channels_layer.py"},
 		want: `
 to one
@@ -104,7 +97,6 @@ kept [0, 1, 2]`,
 	},
 	{
 		name: "limits",
-		need: []string{python, "-c", "import limits, redis"},
 		run:  []string{python, "limits_calls.py"},
 		want: `
 FixedWindow [True, True, True, False, False] False 0
@@ -114,7 +106,6 @@ forgotten True`,
 	},
 	{
 		name: "Laravel",
-		need: []string{"php", "-r", `new Redis; require "Illuminate/Queue/autoload.php"; require "Illuminate/Events/autoload.php";`},
 		run:  []string{"php", "laravel.php"},
 		want: `
 jobs 3
@@ -128,7 +119,6 @@ at a time one`,
 	},
 	{
 		name: "Symfony",
-		need: []string{"php", "-r", `new Redis; require "Symfony/Component/Cache/autoload.php"; require "Symfony/Component/Lock/autoload.php";`},
 		run:  []string{"php", "symfony.php"},
 		want: `
 cached [true,true,true] [false,false,true]
@@ -137,7 +127,6 @@ readers [true,true,false]`,
 	},
 	{
 		name: "PHP sessions",
-		need: []string{"php", "-r", "new Redis;"},
 		run:  []string{"php", "sessions.php"},
 		want: "visits 100",
 	},
@@ -148,7 +137,6 @@ func TestWorkloads(t *testing.T) {
 	c := proc.StartCluster(t, 3)
 	for _, p := range workloads {
 		t.Run(p.name, func(t *testing.T) {
-			need(t, p.need[0], p.need[1:]...)
 			if p.worker != nil {
 				worker(t, program(c, p.worker[0], p.worker[1:]...))
 			}

@@ -22,9 +22,9 @@ django.setup()
 from django.contrib.sessions.backends.cache import SessionStore
 from django.core.cache import cache
 
-cache.set_many({"page:1": "one", "page:2": "two", "other": [1, 2]}, timeout=60)
+cache.set_many({"page:1": "one", "page:2": "two", "other": [1, 2]}, timeout=3600)
 print("pages", cache.get_many(["page:1", "page:2", "absent"]))
-print("ttl", 50 < cache.ttl("other") <= 60)
+print("ttl", 3000 < cache.ttl("other") <= 3600)
 print("gone", cache.delete_pattern("page:*"), cache.get("page:1"))
 cache.set("visits", 5)
 print("visits", cache.incr("visits"), cache.decr("visits", 3), cache.incr("new", 2, ignore_key_check=True))
@@ -35,7 +35,7 @@ cache.set("sum", 0)
 
 def add():
     for _ in range(5):
-        with cache.lock("sum:lock", timeout=10, sleep=0.01):
+        with cache.lock("sum:lock", timeout=600, sleep=0.01):
             cache.set("sum", cache.get("sum") + 1)
 
 

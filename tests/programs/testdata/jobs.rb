@@ -1,6 +1,9 @@
 # Sidekiq's jobs for the test: each writes its number into a list. Sidekiq looks for due jobs each
 # second here, and not every few.
 require "sidekiq"
+require "sidekiq/job_retry"
+
+Sidekiq::JobRetry.define_method(:rand) { |*| 0 } # or a retry waits for up to ten more seconds
 
 address = { url: ENV.fetch("REDIS_URL") }
 Sidekiq.configure_server do |config|

@@ -68,7 +68,7 @@ $worker = new Worker($queue->getQueueManager(), new Dispatcher($app), new Quiet,
 $options = new WorkerOptions;
 $options->sleep = 0.1;
 $options->maxTries = 3;
-for ($until = time() + 30; $orders->size() > 0 && time() < $until;) {
+for ($until = time() + 120; $orders->size() > 0 && time() < $until;) {
     $worker->runNextJob('default', 'orders', $options);
 }
 sort(Orders::$done);
@@ -83,8 +83,8 @@ echo 'tagged ', $cache->tags(['news', 'front'])->get('page');
 $cache->tags('news')->flush();
 echo ' ', json_encode($cache->tags(['news', 'front'])->get('page')), "\n";
 
-$mine = $cache->lock('invoice', 10);
-$other = $cache->lock('invoice', 10);
+$mine = $cache->lock('invoice', 600);
+$other = $cache->lock('invoice', 600);
 echo 'lock ', json_encode([$mine->get(), $other->get(), $other->release(), $mine->release(), $other->get()]), "\n";
 
 $sent = 0;

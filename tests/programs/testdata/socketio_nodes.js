@@ -8,7 +8,7 @@ async function start(address) {
   const publisher = createClient({ url: `redis://${address}` });
   const subscriber = publisher.duplicate();
   await Promise.all([publisher.connect(), subscriber.connect()]);
-  const server = new Server(0, { adapter: createAdapter(publisher, subscriber) });
+  const server = new Server(0, { adapter: createAdapter(publisher, subscriber, { requestsTimeout: 60000 }) });
   await subscriber.ping(); // the adapter does not wait for its subscriptions
   const client = io(`http://127.0.0.1:${server.httpServer.address().port}`);
   client.on("question", (answer) => answer("here"));
@@ -21,7 +21,7 @@ async function main() {
   const ask = async (name, count) => console.log(name, ...(await Promise.all(servers.map(count))).map(String));
   await ask("servers", (server) => server.of("/").adapter.serverCount());
   await ask("sockets", async (server) => (await server.fetchSockets()).length);
-  await ask("answers", async (server) => (await server.timeout(30000).emitWithAck("question")).length);
+  await ask("answers", async (server) => (await server.timeout(60000).emitWithAck("question")).length);
   process.exit(0);
 }
 

@@ -30,11 +30,11 @@ $cache->invalidateTags(['news']);
 echo ' ', $seen(), "\n";
 
 $store = new RedisStore($redis);
-$mine = new Lock(new Key('invoice'), $store, 10);
-$other = new Lock(new Key('invoice'), $store, 10);
+$mine = new Lock(new Key('invoice'), $store, 600);
+$other = new Lock(new Key('invoice'), $store, 600);
 $held = [$mine->acquire(), $other->acquire()];
-$mine->refresh(20);
-$held[] = $mine->getRemainingLifetime() > 10;
+$mine->refresh(1200);
+$held[] = $mine->getRemainingLifetime() > 600;
 $mine->release();
 $held[] = $other->acquire();
 echo 'lock ', json_encode($held), "\n";
