@@ -60,7 +60,7 @@ func awaitReply(t *testing.T, c *redis.Client, line, text string) {
 func TestMoveFromARedisCluster(t *testing.T) {
 	t.Parallel()
 	m, n := startRedisCluster(t), node(t)
-	all := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{m[0].Addr}, Protocol: 2})
+	all := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{m[0].Addr}, Protocol: 2, ReadTimeout: timeout})
 	defer all.Close()
 	fill(t, all, "file:")
 	for _, master := range m[:3] {

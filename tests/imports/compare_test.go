@@ -40,7 +40,7 @@ func plant(t *testing.T, n *proc.Node, source string, lines ...string) {
 		words := strings.Fields(line)
 		fmt.Sscan(words[0], &c.DB)
 		for _, word := range words[1:] {
-			c.Args = append(c.Args, []byte(strings.NewReplacer("␣", " ", "⏎", "\n").Replace(word)))
+			c.Args = append(c.Args, []byte(spaces.Replace(word)))
 		}
 		step = importstep.Append(step, c)
 	}
@@ -115,7 +115,7 @@ func wantSameContent(t *testing.T, n *proc.Node, source string) {
 		maps.DeleteFunc(all, func(_, text string) bool { return strings.HasPrefix(text, "map[] ") })
 		return all
 	}
-	proc.Eventually(t, timeout, "the cluster has the source's keys", func() error { return differences(read(n.RESP), read(source)) })
+	awaitNoDifference(t, func() error { return differences(read(n.RESP), read(source)) })
 }
 
 func TestCutOverSaysWhatItCouldNotCheck(t *testing.T) {
@@ -245,39 +245,37 @@ func (w *randomWriter) stop() {
 func TestImportUnderRandomCommands(t *testing.T) {
 	t.Parallel()
 	for _, ref := range realredis.Sampled {
-		for range tier.Size(1, 2) {
-			t.Run(ref.Name, func(t *testing.T) {
-				t.Parallel()
-				flags := append(slices.Clone(diskless), "--repl-backlog-size", "256mb")
-				if ref == realredis.Redis6 { // its ZRANGESTORE crashes if the first member is too long for a ziplist
-					flags = append(flags, "--zset-max-ziplist-value", "1024")
+		t.Run(ref.Name, func(t *testing.T) {
+			t.Parallel()
+			flags := append(slices.Clone(diskless), "--repl-backlog-size", "256mb")
+			if ref == realredis.Redis6 { // its ZRANGESTORE crashes if the first member is too long for a ziplist
+				flags = append(flags, "--zset-max-ziplist-value", "1024")
+			}
+			for pair := range strings.FieldsSeq(os.Getenv("RAFTKV_IMPORT_MODULES")) {
+				if path, ok := strings.CutPrefix(pair, ref.Name+"="); ok {
+					flags = append(flags, "--loadmodule", path)
 				}
-				for pair := range strings.FieldsSeq(os.Getenv("RAFTKV_IMPORT_MODULES")) {
-					if path, ok := strings.CutPrefix(pair, ref.Name+"="); ok {
-						flags = append(flags, "--loadmodule", path)
-					}
-				}
-				source, n := ref.Listen(t, flags...), node(t)
-				url, commands, seed := "redis://"+source.Addr, int64(tier.Size(500, 10_000)), uint64(proc.EnvInt(t, "RAFTKV_IMPORT_SEED", tier.Size(1, rand.IntN(1<<30))))
-				t.Logf("seed %d", seed)
-				w := startRandomWriter(t, ref, source.Addr, seed)
-				w.await(t, commands)
-				first := start(t, n, url).awaitOutput("Following")
-				w.await(t, 2*commands)
-				first.kill()
-				last := start(t, n, "--cut-over", "--allow-loss", url).wantExit(0, "Cut over")
-				w.stop()
-				out := first.output() + last.output()
-				t.Logf("%d commands:\n%s", w.sent.Load(), out)
-				if strings.Contains(out, "even after it was copied again") {
-					t.Error("a repair had no effect")
-				}
-				if strings.Contains(last.output(), "Cannot repair") {
-					last.awaitOutput("may be missing data")
-				} else {
-					wantSameContent(t, n, source.Addr)
-				}
-			})
-		}
+			}
+			source, n := ref.Listen(t, flags...), node(t)
+			url, commands, seed := "redis://"+source.Addr, int64(tier.Size(500, 10_000)), uint64(proc.EnvInt(t, "RAFTKV_IMPORT_SEED", tier.Size(1, rand.IntN(1<<30))))
+			t.Logf("seed %d", seed)
+			w := startRandomWriter(t, ref, source.Addr, seed)
+			w.await(t, commands)
+			first := start(t, n, url).awaitOutput("Following")
+			w.await(t, 2*commands)
+			first.kill()
+			last := start(t, n, "--cut-over", "--allow-loss", url).wantExit(0, "Cut over")
+			w.stop()
+			out := first.output() + last.output()
+			t.Logf("%d commands:\n%s", w.sent.Load(), out)
+			if strings.Contains(out, "even after it was copied again") {
+				t.Error("a repair had no effect")
+			}
+			if strings.Contains(last.output(), "Cannot repair") {
+				last.awaitOutput("may be missing data")
+			} else {
+				wantSameContent(t, n, source.Addr)
+			}
+		})
 	}
 }

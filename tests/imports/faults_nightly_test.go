@@ -16,6 +16,7 @@ import (
 // A follower cannot forward a step this large, and without RAFT.STATUS the importer cannot find the
 // leader.
 func TestLargeValueWaitsForTheLeader(t *testing.T) {
+	t.Parallel()
 	source, c := realredis.Former.Listen(t, diskless...), proc.StartCluster(t, 3)
 	do(t, client(t, source.Addr, 0), "SETRANGE large 34000000 end")
 	to := c.Follower()

@@ -77,6 +77,7 @@ func (w *writers) stop() {
 // TestLiveImportThroughFaults kills nodes and the importer, and breaks the importer's connection.
 // RAFTKV_IMPORT_FAULTS sets the number of faults.
 func TestLiveImportThroughFaults(t *testing.T) {
+	t.Parallel()
 	source, c := realredis.Former.Listen(t, append(diskless, "--repl-backlog-size", "256mb")...), proc.StartCluster(t, 3)
 	old, way := client(t, source.Addr, 0), newRelay(t, source.Addr)
 	fill(t, old, "k:")
@@ -141,6 +142,7 @@ func TestCutOverAbortsWithoutCluster(t *testing.T) {
 // A large value arrives both in the RDB file and in the stream while leaders are killed.
 // RAFTKV_IMPORT_MB sets its size.
 func TestLargeValuesArriveIntact(t *testing.T) {
+	t.Parallel()
 	source, c := realredis.Former.Listen(t, append(diskless, "--repl-backlog-size", "256mb", "--rdbcompression", "no")...), proc.StartCluster(t, 3)
 	old, size := client(t, source.Addr, 0), proc.EnvInt(t, "RAFTKV_IMPORT_MB", 40)<<20
 	large := strings.Repeat("0123456789abcdef", size/16)

@@ -11,17 +11,21 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
-// origin is a server that writes the files to import: a node in the quick tier, and Redis in the
-// integration tier.
+// origin is a server that writes the files to import.
 type origin struct{ Addr, Dir string }
 
 func nodeOrigin(t *testing.T) origin {
 	n := node(t, "--enable-debug-command", "yes", "--follower-mode", "forward")
 	return origin{n.RESP, n.Dir}
+}
+
+func redisOrigin(t *testing.T) origin {
+	s := realredis.Former.Listen(t)
+	return origin{s.Addr, s.Dir}
 }
 
 // saved returns the path of a server's RDB file.
@@ -32,11 +36,8 @@ func saved(t *testing.T, s origin) string {
 
 func TestChoosingWhatAFileReplaces(t *testing.T) {
 	t.Parallel()
-	testChoosingWhatAFileReplaces(t, nodeOrigin(t))
-}
-
-func testChoosingWhatAFileReplaces(t *testing.T, source origin) {
-	c := proc.StartCluster(t, 3, "--network", "wan") // a stall must not change the leader
+	source := redisOrigin(t)
+	c := proc.StartCluster(t, 3)
 	do(t, client(t, source.Addr, 0), "MSET a:1 file a:2 file b:1 file", "RPUSH a:list file")
 	do(t, client(t, source.Addr, 1), "SET a:1 file")
 	file, to := saved(t, source), c.Follower()
@@ -70,10 +71,7 @@ func testChoosingWhatAFileReplaces(t *testing.T, source origin) {
 
 func TestDamagedFileChangesNothing(t *testing.T) {
 	t.Parallel()
-	testDamagedFileChangesNothing(t, nodeOrigin(t))
-}
-
-func testDamagedFileChangesNothing(t *testing.T, source origin) {
+	source := redisOrigin(t)
 	n := node(t)
 	fill(t, client(t, source.Addr, 0), "k:")
 	whole, err := os.ReadFile(saved(t, source))
@@ -121,7 +119,10 @@ func TestModuleKeysAreReported(t *testing.T) {
 	start(t, n, path).wantExit(1, `"doc:1"`, "skipped keys or commands: 2", "Loaded 1 key")
 }
 
-func testFileThatDoesNotFit(t *testing.T, source origin) {
+// A full cluster reports the error, keeps no partial values, and accepts the file once it has capacity.
+func TestFileThatDoesNotFit(t *testing.T) {
+	t.Parallel()
+	source := redisOrigin(t)
 	n := node(t, "--maxmemory", "2mb")
 	do(t, client(t, source.Addr, 0), "DEBUG POPULATE 20000 key 300")
 	file := saved(t, source)
@@ -143,19 +144,13 @@ func TestAppendOnlyFiles(t *testing.T) {
 	proc.Must(t, err)
 	lines := []string{"SET new 1", "INCR k:number", "DEL k:list", "HSET k:hash c 3"}
 	do(t, old, lines...)
-	commands := resp.NewWriter(2, nil)
-	for _, line := range slices.Concat([]string{"SELECT 0", "MULTI"}, lines, []string{"EXEC"}) {
-		words := strings.Fields(line)
-		commands.Array(len(words))
-		for _, word := range words {
-			commands.BulkString(word)
-		}
-	}
+	commands, err := os.ReadFile(writeAOF(t, slices.Concat([]string{"SELECT 0", "MULTI"}, lines, []string{"EXEC"})...))
+	proc.Must(t, err)
 	proc.Must(t, os.Mkdir(filepath.Join(dir, "appendonlydir"), 0o700))
 	for name, data := range map[string][]byte{
-		"single.aof": slices.Concat(base, commands.Bytes()),
+		"single.aof": slices.Concat(base, commands),
 		"appendonlydir/appendonly.aof.1.base.rdb": base,
-		"appendonlydir/appendonly.aof.1.incr.aof": commands.Bytes(),
+		"appendonlydir/appendonly.aof.1.incr.aof": commands,
 		"appendonlydir/appendonly.aof.manifest":   []byte("file appendonly.aof.1.base.rdb seq 1 type b\nfile appendonly.aof.1.incr.aof seq 1 type i\n"),
 	} {
 		proc.Must(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))

@@ -5,6 +5,7 @@ package imports
 import (
 	"testing"
 
+	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
@@ -14,9 +15,8 @@ func TestFunctionLibrariesOfValkey(t *testing.T) {
 	url, from := "redis://"+source.Addr, client(t, source.Addr, 0)
 	load := func(code string) {
 		t.Helper()
-		if err := from.FunctionLoad(t.Context(), code).Err(); err != nil {
-			t.Fatal(err)
-		}
+		// Valkey gives up after half a second of wall time.
+		proc.Eventually(t, timeout, "Valkey loads the library", func() error { return from.FunctionLoad(t.Context(), code).Err() })
 	}
 	load("#!lua name=valkey\nserver.register_function('echo', function(_, args) return server.call('ECHO', args[1]) end)")
 	start(t, nil, "--check", url).wantExit(0)

@@ -143,12 +143,12 @@ func TestExtendedTTLSurvivesLaggingImport(t *testing.T) {
 	t.Parallel()
 	source, n := realredis.Former.Listen(t, diskless...), node(t)
 	old, ours, url := client(t, source.Addr, 0), client(t, n.RESP, 0), "redis://"+source.Addr
-	run := start(t, n, url).awaitOutput("Following")
-	do(t, old, "SET session me PX 10000", "SET marker 1")
-	proc.Eventually(t, timeout, "key arrives", func() error { return ours.Get(ctx, "marker").Err() })
-	run.kill()
-	if do(t, old, "PERSIST session") != int64(1) {
-		t.Fatal("the machine has stalled for ten seconds")
+	// The import must stop before the key expires at the source, which takes longer on a busy machine.
+	for ms := 500; ms == 500 || do(t, old, "PERSIST session") != int64(1); ms *= 2 {
+		run := start(t, n, url).awaitOutput("Following")
+		do(t, old, fmt.Sprint("SET session me PX ", ms), fmt.Sprint("SET marker ", ms))
+		awaitReply(t, ours, "GET marker", fmt.Sprint(ms))
+		run.kill()
 	}
 	proc.Eventually(t, timeout, "the key expires here", func() error {
 		if do(t, ours, "EXISTS session") == int64(1) {

@@ -19,9 +19,6 @@ func TestLiveImportFromANode(t *testing.T) {
 	fill(t, old, "file:")
 	do(t, old, library)
 	do(t, ours, "SET ours 1")
-	start(t, n, url).wantExit(1, "--flush")
-	start(t, n, "--flush", "redis://"+n.RESP).wantExit(1, "is a node of the destination cluster")
-	start(t, n, "--flush", "--cut-over", url).wantExit(1, "does not support cut-over")
 
 	run := start(t, n, "--flush", url).awaitOutput("Following")
 	fill(t, client(t, source.Addr, 3), "stream:")

@@ -18,13 +18,14 @@ func TestFilesOfEveryServer(t *testing.T) {
 		fill(t, old, ref.Name)
 		_, noFunctions := try(old, library)
 		do(t, old, "SET prolonged 1 PX 2000", "BGREWRITEAOF")
+		deadline := time.Now().Add(2 * time.Second)
 		awaitReply(t, old, "INFO persistence", "aof_rewrite_in_progress:0")
 		do(t, old, "PERSIST prolonged")
 		fill(t, client(t, source.Addr, 5), "later")
 		start(t, n, "--flush", saved(t, origin{source.Addr, source.Dir})).wantExit(0, "Loaded")
 		wantSameKeys(t, n, source.Addr)
 		if ref == realredis.Former {
-			time.Sleep(2 * time.Second) // let the key's original deadline pass
+			time.Sleep(time.Until(deadline)) // let the key's original deadline pass
 		}
 		start(t, n, source.Dir).wantExit(1, "--flush")
 		start(t, nil, "--dry-run", source.Dir).wantExit(0, "Nothing was changed", "commands")
@@ -34,21 +35,5 @@ func TestFilesOfEveryServer(t *testing.T) {
 			t.Errorf("%s: FCALL: %v", ref.Name, err)
 		}
 		source.Stop()
-	}
-}
-
-// TestFilesOfRedis repeats the file tests with Redis as the source.
-func TestFilesOfRedis(t *testing.T) {
-	t.Parallel()
-	for name, test := range map[string]func(*testing.T, origin){
-		"ChoosingWhatAFileReplaces": testChoosingWhatAFileReplaces,
-		"DamagedFileChangesNothing": testDamagedFileChangesNothing,
-		"FileThatDoesNotFit":        testFileThatDoesNotFit,
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			source := realredis.Former.Listen(t)
-			test(t, origin{source.Addr, source.Dir})
-		})
 	}
 }

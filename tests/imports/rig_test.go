@@ -125,7 +125,9 @@ func node(t *testing.T, flags ...string) *proc.Node {
 
 // client returns a client that does not retry.
 func client(t *testing.T, addr string, db int) *redis.Client {
-	c := redis.NewClient(&redis.Options{Addr: addr, DB: db, Protocol: 2, MaxRetries: -1, DisableIdentity: true, ReadTimeout: timeout})
+	c := redis.NewClient(&redis.Options{
+		Addr: addr, DB: db, Protocol: 2, MaxRetries: -1, DisableIdentity: true, DialTimeout: timeout, ReadTimeout: timeout,
+	})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -142,10 +144,13 @@ func do(t *testing.T, c redis.UniversalClient, lines ...string) (reply any) {
 	return reply
 }
 
+// spaces restores the white space within a word of a command line.
+var spaces = strings.NewReplacer("␣", " ", "⏎", "\n")
+
 func try(c redis.UniversalClient, line string) (any, error) {
 	var args []any
 	for word := range strings.FieldsSeq(line) {
-		args = append(args, strings.NewReplacer("␣", " ", "⏎", "\n").Replace(word))
+		args = append(args, spaces.Replace(word))
 	}
 	return c.Do(ctx, args...).Result()
 }
@@ -234,7 +239,19 @@ func wantSameKeys(t *testing.T, n *proc.Node, sources ...string) {
 func awaitSameKeys(t *testing.T, n *proc.Node, sources ...string) {
 	t.Helper()
 	want := content(t, sources...)
-	proc.Eventually(t, timeout, "the cluster has the source's keys", func() error { return differences(content(t, n.RESP), want) })
+	awaitNoDifference(t, func() error { return differences(content(t, n.RESP), want) })
+}
+
+// awaitNoDifference repeats a comparison. That reads all keys, so it pauses to leave the CPU to the import.
+func awaitNoDifference(t *testing.T, compare func() error) {
+	t.Helper()
+	proc.Eventually(t, timeout, "the cluster has the source's keys", func() error {
+		err := compare()
+		if err != nil {
+			time.Sleep(100 * time.Millisecond)
+		}
+		return err
+	})
 }
 
 // relay is a proxy that can break its connections.

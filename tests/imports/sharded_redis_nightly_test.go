@@ -11,7 +11,7 @@ import (
 func TestRedisClusterIntoSeveralGroups(t *testing.T) {
 	t.Parallel()
 	m, s := startRedisCluster(t), startTwoGroups(t)
-	all := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{m[0].Addr}, Protocol: 2})
+	all := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{m[0].Addr}, Protocol: 2, ReadTimeout: timeout})
 	defer all.Close()
 	url, masters := "redis://"+m[1].Addr, []string{m[0].Addr, m[1].Addr, m[2].Addr}
 	fill(t, all, "file:")

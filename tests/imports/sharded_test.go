@@ -23,5 +23,5 @@ func startTwoGroups(t *testing.T) twoGroups {
 func (s twoGroups) await(t *testing.T, sources ...string) {
 	t.Helper()
 	want := content(t, sources...)
-	proc.Eventually(t, timeout, "the groups have the source's keys", func() error { return differences(content(t, s.home.RESP, s.g2.RESP), want) })
+	awaitNoDifference(t, func() error { return differences(content(t, s.home.RESP, s.g2.RESP), want) })
 }

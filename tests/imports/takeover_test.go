@@ -39,7 +39,7 @@ func newService(t *testing.T, flags ...string) *service {
 	s := &service{t: t, dir: t.TempDir(), addr: ports.Free(t)}
 	host, port, _ := net.SplitHostPort(s.addr)
 	s.flags = append([]string{"--bind", host, "--port", port}, flags...)
-	s.LogPath, s.Client = filepath.Join(t.TempDir(), "log"), redis.NewClient(&redis.Options{Addr: s.addr, Protocol: 2, DialerRetries: 1})
+	s.LogPath, s.Client = filepath.Join(t.TempDir(), "log"), redis.NewClient(&redis.Options{Addr: s.addr, Protocol: 2, DialerRetries: 1, ReadTimeout: timeout})
 	t.Cleanup(func() {
 		s.KillProcess()
 		if s.Close(); t.Failed() {
@@ -279,7 +279,7 @@ func TestTakeoverRefusals(t *testing.T) {
 	s.wantRefusal("aof-load-truncated is no", "--aof-load-truncated", "no")
 	s.raftkv("--maxmemory", "1mb", "--requirepass", "secret").wantLog("incomplete command", "refuse writes")
 	wantError(t, s.Client, "GET a", "NOAUTH")
-	admin := redis.NewClient(&redis.Options{Addr: s.addr, Password: "secret"})
+	admin := redis.NewClient(&redis.Options{Addr: s.addr, Password: "secret", ReadTimeout: timeout})
 	defer admin.Close()
 	if got := fmt.Sprint(do(t, admin, "MGET a b"), do(t, admin, "STRLEN long")); got != "[1 <nil>] 2000001" {
 		t.Errorf("got %s", got)
@@ -394,7 +394,7 @@ func TestTakenOverNodeGainsPeers(t *testing.T) {
 	s.redis(realredis.Former).do("SET k redis")
 	s.stop()
 	s.raftkv().stop()
-	s.raftkv("--raft-addr", raft)
+	s.raftkv("--raft-addr", raft, "--network", "wan")
 	peer := proc.NewNode(t, "node2", "--join", raft, "--follower-mode", "forward").Start().WaitReady(timeout)
 	if got := peer.MustDo("SET", "k", "peer", "GET"); got != "redis" {
 		t.Errorf("the peer has %v", got)
@@ -405,7 +405,7 @@ func TestTakenOverNodeGainsPeers(t *testing.T) {
 	}
 	s.stop()
 	s.launch(realredis.Former).wantFailure("RaftKV has newer writes")
-	s.raftkv("--raft-addr", raft).want("GET k", "peer")
+	s.raftkv("--raft-addr", raft, "--network", "wan").want("GET k", "peer")
 }
 
 func TestTakeoverBesideRunningRedis(t *testing.T) {
@@ -537,7 +537,7 @@ func TestKeepingRedisDataKeepsUsersAndSettings(t *testing.T) {
 			}
 			wantError(t, s.Client, "SCARD k", "NOAUTH")
 			for user, password := range map[string]string{"default": "secret", "app": "password"} {
-				c := redis.NewClient(&redis.Options{Addr: s.addr, Username: user, Password: password})
+				c := redis.NewClient(&redis.Options{Addr: s.addr, Username: user, Password: password, ReadTimeout: timeout})
 				defer c.Close()
 				if got := do(t, c, "DEL new", "SADD new 1 2", "OBJECT ENCODING new"); got != encoding || c.SCard(ctx, "k").Val() != 2 {
 					t.Errorf("%s: got the encoding %v, want %s, or Redis's key is missing", user, got, encoding)

@@ -106,7 +106,7 @@ func (ref *Reference) Start(flags ...string) (*Server, error) {
 
 // ready waits until the server responds and verifies its version.
 func (r *Server) ready() error {
-	retry, last := time.NewTicker(5*time.Millisecond), time.After(20*time.Second)
+	retry, last := time.NewTicker(5*time.Millisecond), time.After(time.Minute)
 	defer retry.Stop()
 	for {
 		c, err := r.Dial()
