@@ -175,6 +175,9 @@ func (n *localNode) arguments() []string {
 		"--node-id", n.NodeID, "--resp-addr", n.RESPAddr, "--http-addr", n.HTTPAddr,
 		"--raft-addr", n.RaftAddr, "--data-dir", n.DataDir,
 	}
+	if n.Network == "wan" {
+		args = append(args, "--network", n.Network)
+	}
 	if n.FollowerMode == "forward" {
 		args = append(args, "--follower-mode", n.FollowerMode)
 	}

@@ -14,6 +14,7 @@ type Local struct {
 	RaftPort     int    `group:"addresses" default:"8000" help:"Port of node1 for the other nodes; node2 and node3 use the next two."`
 	ForwardPort  *int   `group:"addresses" placeholder:"PORT" help:"Port of node1 that acts as a standalone Redis and forwards to the leader; node2 and node3 use the next two. 0 opens none (default: --port plus 10, or the next free ports in steps of 10)."`
 	SentinelPort int    `group:"addresses" placeholder:"PORT" help:"Additional port of node1 that acts as a Redis Sentinel; node2 and node3 use the next two."`
+	Network      string `group:"addresses" enum:"lan,wan" default:"lan" help:"How soon the nodes replace a leader that stops responding. Choose wan if the machine is so busy that it stalls."`
 	FollowerMode string `group:"clients" enum:"redirect,forward" default:"redirect" help:"How a follower handles commands on --port that need the leader: redirect replies with MOVED; forward proxies them."`
 	FollowerRole string `group:"clients" enum:"master,replica" default:"master" help:"Role that a follower reports on its standalone ports. Use replica for clients that are given all nodes and expect one master."`
 	Groups       int    `group:"node" default:"1" help:"Number of groups of three nodes, up to 16. Several groups share the slots, and use the ports that follow."`
@@ -110,7 +111,7 @@ func (l *Local) Node(n int) *Config {
 		RESPAddr: at(l.Port), HTTPAddr: at(l.HTTPPort), RaftAddr: at(l.RaftPort),
 	}
 	c.FollowerMode, c.FollowerRole = l.FollowerMode, l.FollowerRole
-	c.Encryption = l.Encryption
+	c.Network, c.Encryption = l.Network, l.Encryption
 	if port := l.forwardPort(); port != 0 {
 		c.ForwardAddr = at(port)
 	}
