@@ -58,19 +58,28 @@ func (b Book) Page(topic string) (text string, ok bool) {
 	if err != nil {
 		return "", false
 	}
-	text = strings.ReplaceAll(comment.ReplaceAllString(string(data), ""), "\n\n\n", "\n\n")
+	text = strings.ReplaceAll(withoutComments(string(data)), "\n\n\n", "\n\n")
 	return renderTables(RenderLinks(text)), true
 }
 
 // RenderLinks replaces the links to pages in Markdown text with raftkv help commands.
 func RenderLinks(text string) string { return link.ReplaceAllString(text, "`raftkv help $1`") }
 
-var (
-	// comment matches HTML comments at the start of a line. Comments elsewhere are part of an
-	// example and must be kept.
-	comment = regexp.MustCompile(`(?m)^<!--(?s:.*?)-->\n`)
-	link    = regexp.MustCompile(`\[[a-z]+\]\(([a-z]+)\.md\)`)
-)
+var link = regexp.MustCompile(`\[[a-z]+\]\(([a-z]+)\.md\)`)
+
+// withoutComments removes the HTML comments that start a line. Comments elsewhere are part of an example and must be kept.
+func withoutComments(page string) string {
+	var kept strings.Builder
+	inComment := false
+	for line := range strings.Lines(page) {
+		if inComment || strings.HasPrefix(line, "<!--") {
+			inComment = !strings.HasSuffix(line, "-->\n")
+		} else {
+			kept.WriteString(line)
+		}
+	}
+	return kept.String()
+}
 
 // Summary returns the paragraph below a page's title.
 func (b Book) Summary(topic string) string {

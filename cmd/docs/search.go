@@ -61,6 +61,11 @@ func (b Book) Search(topic, query string) (found []Match) {
 // with the exact phrase is above 1, and a text with all its words in one paragraph above 0; both are higher for more
 // mentions relative to their length.
 func (s Section) score(phrase []string) (score float64, inHeading bool) {
+	// A stem is the start of its word, so most sections can be ruled out without splitting them.
+	lower := strings.ToLower(s.Text)
+	if slices.ContainsFunc(phrase, func(stem string) bool { return !strings.Contains(lower, stem) }) {
+		return 0, false
+	}
 	if heading := stems(s.Heading); countRarest(heading, phrase) > 0 {
 		return 2 + 1/float64(len(heading)), true
 	}

@@ -181,7 +181,7 @@ func TestStreamsOfRealServers(t *testing.T) {
 				f.run(words(line))
 				f.compare("a", "b", "c", "d", "h", "x")
 			}
-			g := gen.New(1, declared.Specs(), func(name, token string) bool {
+			g := gen.New(1, declared().Specs(), func(name, token string) bool {
 				return token != "BLOCK" && !slices.Contains(notSent, name) && !strings.Contains(name, ".") // the servers have no modules
 			})
 			g.Now = f.start

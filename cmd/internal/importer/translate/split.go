@@ -60,7 +60,7 @@ func Split(dst []Part, args [][]byte) ([]Part, error) {
 		add(newCommand("SREM", args[1], args[3]))
 		add(newCommand("SADD", args[2], args[3]))
 	default:
-		c, err := declared.Lookup(args)
+		c, err := declared().Lookup(args)
 		if err != nil || !c.SplitsByKey || (len(args)-1)%c.Keys[0].Step != 0 {
 			return dst, refuse(args, mixesSlots)
 		}

@@ -9,15 +9,16 @@ import (
 	"bytes"
 	"fmt"
 	"strconv"
+	"sync"
 
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// declared is an empty state machine used only to look up command declarations. It belongs to no
-// cluster, so it includes the commands of every cluster version.
-var declared = fsm.New()
+// declared returns an empty state machine used only to look up command declarations. It belongs to no
+// cluster, so it includes the commands of every cluster version. Only an import should pay for creating it.
+var declared = sync.OnceValue(fsm.New)
 
 // Error reports a command that has no exact equivalent in RaftKV.
 type Error struct {
@@ -52,7 +53,7 @@ func Append(dst [][][]byte, args [][]byte, now int64) ([][][]byte, error) {
 		return dst, refuse(args, reason)
 	}
 	for _, c := range more[len(dst):] {
-		if _, err := declared.Lookup(c); err != nil {
+		if _, err := declared().Lookup(c); err != nil {
 			return dst, refuse(args, malformed)
 		}
 	}
@@ -63,7 +64,7 @@ func Append(dst [][][]byte, args [][]byte, now int64) ([][][]byte, error) {
 }
 
 func appendDeclared(dst []command, args command) ([]command, error) {
-	c, err := declared.Lookup(args)
+	c, err := declared().Lookup(args)
 	switch {
 	case err != nil && len(args) > 0 && bytes.ContainsRune(args[0], '.'):
 		return dst, refuse(args, "RaftKV does not support this command of a module")
@@ -80,7 +81,7 @@ func appendDeclared(dst []command, args command) ([]command, error) {
 // Keys appends the keys of a command, translated or not, to dst. For an unknown command, such as a
 // module's, it assumes that the first argument is the key.
 func Keys(dst [][]byte, args [][]byte) [][]byte {
-	c, err := declared.Lookup(args)
+	c, err := declared().Lookup(args)
 	if err != nil {
 		if len(args) > 0 && IsSearch(args[0]) {
 			return dst

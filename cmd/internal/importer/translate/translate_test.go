@@ -114,7 +114,7 @@ func FuzzAppend(f *testing.F) {
 		args := words(line)
 		got, _ := Append(nil, args, 1000)
 		for _, c := range got {
-			if _, err := declared.Lookup(c); err != nil {
+			if _, err := declared().Lookup(c); err != nil {
 				t.Errorf("%q: %v", c, err)
 			}
 		}
