@@ -10,9 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -87,9 +85,8 @@ func runPage(t *testing.T, path string, programs example.Programs) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Keep the developer's own settings out of the examples.
-	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "RAFTKV_") })
-	output := run(t, script, dir, append(env,
+	output := run(t, script, dir, append(proc.Environ(),
+		"RAFTKV_NETWORK=wan", // a stall must not move the leader
 		"PATH="+tools+":"+os.Getenv("PATH"), "MODULE="+programs.Module,
 		"CLASSPATH=.:"+classPath, "JAVA_TOOL_OPTIONS="+java.Options,
 		"RAFTKV_RESP_ADDR=127.0.0.1:"+strconv.Itoa(moved.RESP),

@@ -72,15 +72,15 @@ func RemoteAddress(text string) string {
 type Programs struct{ RaftKV, RedisCLI, RedisServer, Curl, Make, Module string }
 
 // WriteTools writes wrapper scripts to dir, which goes first in the examples' PATH:
-//   - raftkv records its PID for `stop NODE-ID`, passes the test ports to run-local, and passes
-//     --yes to recover;
+//   - raftkv records its PID for `stop NODE-ID`, passes the test ports and long timeouts to
+//     run-local, and passes --yes to recover;
 //   - redis-cli and curl fail on an error reply, and redis-cli defaults to the test port;
 //   - redis-server runs redis-check-rdb under that name, which makes it a server;
 //   - make runs the Makefile's recipe with the binary that the test built.
 func (p Ports) WriteTools(dir string, programs Programs) error {
 	for name, script := range map[string]string{
 		"raftkv": fmt.Sprintf(`case $1 in
-run-local) set -- "$@" --port %d --http-port %d --raft-port %d ;;
+run-local) set -- "$@" --port %d --http-port %d --raft-port %d --network wan ;;
 recover) set -- "$@" --yes ;;
 *) echo $$ > "$(printf '%%s\n' "$@" | sed -n '/^--node-id$/{n;p;}').pid" ;;
 esac
