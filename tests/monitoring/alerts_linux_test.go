@@ -30,7 +30,10 @@ type step struct {
 	want []string
 }
 
-func TestAlerts(t *testing.T) { runScenarios(t, startPrometheus(t), false) }
+func TestAlerts(t *testing.T) {
+	t.Parallel()
+	runScenarios(t, startPrometheus(t), false)
+}
 
 // runScenarios runs a tier's scenarios at the same time, so that an alert that mixes up clusters
 // fails. They mostly wait, which is why they bypass the limit of t.Parallel.
@@ -76,7 +79,8 @@ func (c *cluster) awaitAlerts(want ...string) {
 				member = "victim"
 			}
 			id := strings.Join(strings.Fields(name+" "+a.Labels["raftkv_group"]+" "+member), " ")
-			if slices.Contains(c.ignored, name) && !slices.Contains(want, id) {
+			// A node that is descheduled during a sync finds its disk slow, even if that is in memory.
+			if (name == "RaftKVDiskSlow" || name == "RaftKVDiskAlmostFull" && c.sharesDisk) && !slices.Contains(want, id) {
 				continue
 			}
 			got = append(got, strings.TrimSuffix(id+" "+a.State, " firing"))

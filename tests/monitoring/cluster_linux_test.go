@@ -30,8 +30,8 @@ type cluster struct {
 	job     job
 	// victim, if set, is called "victim" in the expected alerts.
 	victim *proc.Node
-	// ignored lists alerts that may fire because of the machine that runs the test.
-	ignored []string
+	// sharesDisk is set if the nodes use the machine's file system, which may be almost full.
+	sharesDisk bool
 	// dir holds the backups, and the file that stalls a disk.
 	dir string
 
@@ -40,17 +40,14 @@ type cluster struct {
 	prometheus *prometheus
 }
 
-// slowScrapes is for faults during which a scrape waits for unresponsive members.
-var slowScrapes = job{"scrape_interval": "4s"}
-
 // startWith starts three nodes with backups, after configure has adjusted them. Their disks are in
-// memory, so that the state of the machine's disk fires no alert.
+// memory, so that the free space on the machine's disk fires no alert.
 func startWith(t *testing.T, configure func(*cluster, []*proc.Node)) *cluster {
 	t.Helper()
 	c := &cluster{t: t, dir: t.TempDir()}
 	var nodes []*proc.Node
 	for i := range 3 {
-		n := proc.NewNode(t, fmt.Sprint("node", i+1), "--network=wan", "--disk-reserve=8mb", fmt.Sprint("--maxmemory=", maxMemory),
+		n := proc.NewNode(t, fmt.Sprint("node", i+1), "--disk-reserve=8mb", fmt.Sprint("--maxmemory=", maxMemory),
 			fmt.Sprint("--maxclients=", maxClients), "--backup-to", filepath.Join(c.dir, "backups"), "--backup-every=2s")
 		proc.SmallDisk(t, n, fmt.Sprint("size=", diskSize))
 		c.targets = append(c.targets, ports.Free(t))
@@ -90,14 +87,13 @@ func startSecure(t *testing.T) *cluster {
 // startFaulty starts a cluster whose node3 has a fault switch, which is an environment variable.
 func startFaulty(t *testing.T, variable func(*cluster) string) *cluster {
 	return startWith(t, func(c *cluster, nodes []*proc.Node) {
-		c.job = slowScrapes
 		nodes[2].Binary, nodes[2].Env = proc.BuildFaults(t), append(nodes[2].Env, variable(c))
 	})
 }
 
 // fromDrill scrapes a drill's cluster on its main HTTP ports.
 func fromDrill(d *drill.Drill) *cluster {
-	c := &cluster{Cluster: d.Cluster, job: slowScrapes, ignored: []string{"RaftKVDiskSlow", "RaftKVDiskAlmostFull"}}
+	c := &cluster{Cluster: d.Cluster, sharesDisk: true}
 	for _, n := range d.Nodes {
 		c.targets = append(c.targets, n.HTTP)
 	}

@@ -15,7 +15,7 @@ func startSharded(t *testing.T) *cluster {
 	s.Add("g2", 2)
 	s.WaitBalanced()
 	s.StartGroup("g3", 1).Leader()
-	c := &cluster{Cluster: s.Home, sharded: s, job: slowScrapes, ignored: []string{"RaftKVDiskSlow", "RaftKVDiskAlmostFull"}}
+	c := &cluster{Cluster: s.Home, sharded: s, sharesDisk: true}
 	for _, group := range s.Groups {
 		for _, n := range group.Nodes {
 			c.targets = append(c.targets, n.HTTP)

@@ -44,7 +44,7 @@ func eventually(t *testing.T, what string, check func() error) {
 	proc.Eventually(t, proc.Timeout, what, func() error {
 		err := check()
 		if err != nil {
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(250 * time.Millisecond)
 		}
 		return err
 	})
@@ -97,7 +97,8 @@ func startPrometheus(t *testing.T) *prometheus {
 func (p *prometheus) writeConfig(t *testing.T) {
 	t.Helper()
 	text, err := json.Marshal(map[string]any{ // JSON is YAML
-		"global":         map[string]string{"scrape_interval": "1s", "evaluation_interval": "500ms"},
+		// The interval also limits how long a scrape may take, on a busy machine or with unresponsive members.
+		"global":         map[string]string{"scrape_interval": "4s", "evaluation_interval": "1s"},
 		"rule_files":     []string{"rules.yaml"},
 		"scrape_configs": slices.Collect(maps.Values(p.jobs)),
 	})

@@ -106,7 +106,8 @@ func startExpiring(t *testing.T) *cluster {
 
 // startWithOneBase starts a cluster in which no new base snapshot repairs a broken chain before it is noticed.
 func startWithOneBase(t *testing.T) *cluster {
-	return startWith(t, func(_ *cluster, nodes []*proc.Node) {
+	return startWith(t, func(c *cluster, nodes []*proc.Node) {
+		c.job = job{"scrape_interval": "2s"} // the alert lasts only while the window has a sample from before the gap
 		for _, n := range nodes {
 			n.Flags = append(n.Flags, "--backup-every=1h")
 		}
