@@ -47,6 +47,9 @@ var services = []service{
 	},
 }
 
+// swappedTwice names the services that return to RaftKV after Redis has written. They have each kind of file, user and command.
+var swappedTwice = []string{"paperless", "netbox", "conf-only"}
+
 // history is an application that writes at each stage and expects all of its earlier writes.
 type history struct{ stages []string }
 
@@ -109,6 +112,9 @@ func TestDropInReplacesRedis(t *testing.T) {
 			c = p.createOriginal(s).awaitHealthy()
 			h.visit(c, "back-on-redis")
 			c.stop()
+			if !slices.Contains(swappedTwice, s.name) {
+				return
+			}
 
 			c = p.create(s)
 			status := c.awaitExit()
@@ -142,6 +148,7 @@ func TestDropInGrowsToThree(t *testing.T) {
 		s.env = []string{
 			"RAFTKV_JOIN=redis:8000,redis2:8000,redis3:8000", "RAFTKV_RAFT_ADDR=0.0.0.0:8000", "RAFTKV_INSECURE_RAFT=yes",
 			fmt.Sprintf("RAFTKV_NODE_ID=node%d", i+1), "RAFTKV_RAFT_ADVERTISE=" + s.name + ":8000",
+			"RAFTKV_NETWORK=wan", // a stall must not move the leader
 		}
 		return s
 	}

@@ -13,9 +13,12 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tier"
+	"github.com/raftkv/raftkv/tests/support/tmpdir"
 )
 
 // releaseEnv names an existing release directory to test instead of building a release.
@@ -25,6 +28,9 @@ const releaseEnv = "RAFTKV_TEST_RELEASE"
 var scratch string
 
 func TestMain(m *testing.M) {
+	if nightly := tier.Size(false, true); nightly { // for the releases, and the volumes of many pods
+		tmpdir.UseDisk()
+	}
 	var err error
 	if scratch, err = os.MkdirTemp("", "raftkv-packaging-"); err != nil {
 		panic(err)
@@ -34,10 +40,12 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
+var sources = sync.OnceValues(proc.NoteSources)
+
 // tool locates an executable installed by make deps or on the PATH.
 func tool(t *testing.T, name string) string {
 	t.Helper()
-	root, err := proc.NoteSources()
+	root, err := sources()
 	proc.Must(t, err)
 	for _, path := range []string{filepath.Join(root, ".build/packaging/tools/bin", name), filepath.Join(root, ".build/packaging/kubernetes/bin", name), name} {
 		if found, err := exec.LookPath(path); err == nil {

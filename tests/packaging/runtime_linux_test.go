@@ -4,6 +4,7 @@ package packaging
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -246,10 +247,21 @@ func (c *instance) awaitHealthy() *instance {
 		if root, _ := os.Readlink(fmt.Sprintf("/proc/%d/root", c.cmd.Process.Pid)); root != dropIn.root {
 			return fmt.Errorf("the root directory is still %q", root)
 		}
+		if !c.listens() { // much cheaper than a failing check
+			return errors.New("nothing listens")
+		}
 		_, err := c.exec(check...)
 		return err
 	})
 	return c
+}
+
+// listens reports whether the container has a socket on port 6379.
+func (c *instance) listens() bool {
+	return slices.ContainsFunc([]string{"tcp", "tcp6"}, func(table string) bool {
+		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", c.cmd.Process.Pid, table))
+		return strings.Contains(string(text), fmt.Sprintf(":%04X ", 6379))
+	})
 }
 
 // status returns a field of /proc/PID/status for the container's first process.
