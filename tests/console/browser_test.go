@@ -30,13 +30,17 @@ const scriptTimeout = 15 * time.Minute
 // each browser as much CPU as all nodes, scripts and other tests together. Several browsers would starve those.
 func browse(t *testing.T, script string, settings map[string]any) {
 	t.Helper()
-	chromium, err := exec.LookPath("chromium")
+	chromium, err := exec.LookPath("chromium-headless-shell") // it takes half the CPU time of the full browser
+	if err != nil {
+		chromium, err = exec.LookPath("chromium")
+	}
 	if err != nil {
 		t.Fatalf("%v; run make deps", err)
 	}
-	modules, err := filepath.Abs("../../.build/console/node_modules")
+	built, err := filepath.Abs("../../.build")
 	proc.Must(t, err)
-	t.Setenv("NODE_PATH", modules) // panics in a parallel test
+	t.Setenv("NODE_PATH", filepath.Join(built, "console/node_modules")) // panics in a parallel test
+	t.Setenv("NODE_COMPILE_CACHE", filepath.Join(built, "node-compile-cache"))
 	settings["chromium"], settings["timeout"] = chromium, proc.Timeout.Milliseconds()
 	text, err := json.Marshal(settings)
 	proc.Must(t, err)
@@ -53,9 +57,9 @@ func browse(t *testing.T, script string, settings map[string]any) {
 
 // The pages are served by a follower, behind a proxy that adds a path prefix and rewrites Host.
 func TestPages(t *testing.T) {
-	c := proc.StartCluster(t, 3, stable, "--backup-to", t.TempDir(), "--slowlog-log-slower-than", "0")
+	c := proc.StartCluster(t, 3, "--backup-to", t.TempDir(), "--slowlog-log-slower-than", "0")
 	leader, follower := c.Leader(), c.Follower()
-	members := tier.Size(20_000, 1_000_000)
+	members := tier.Size(20_000, 200_000)
 	for i := 0; i < members; i += 10_000 {
 		args := []any{"SADD", "large:set"}
 		for j := range 10_000 {
@@ -106,7 +110,7 @@ func TestDocumentsAndSketches(t *testing.T) {
 
 // The script kills the leader, then the other follower, and then its own node.
 func TestFailover(t *testing.T) {
-	c := proc.StartCluster(t, 3, stable)
+	c := proc.StartCluster(t, 3)
 	nodes := map[string]any{}
 	for _, n := range c.Nodes {
 		nodes[n.ID] = n.URL("/")

@@ -18,9 +18,6 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
 
-// stable selects the long election timeout, so that a busy machine does not move the leader.
-const stable = "--network=wan"
-
 type reply struct {
 	Type  string
 	Bytes []byte
@@ -104,7 +101,7 @@ func login(t *testing.T, n *proc.Node, user, password string) page {
 
 func TestCommandsAtARedirectingFollower(t *testing.T) {
 	t.Parallel()
-	c := proc.StartCluster(t, 3, stable)
+	c := proc.StartCluster(t, 3)
 	c.Leader().MustDo("ACL", "SETUSER", "app", "on", ">pw", "~app:*", "+@read", "+@write")
 	admin, app := page{t, c.Follower(), "none"}, login(t, c.Follower(), "app", "pw")
 	for _, step := range []struct {

@@ -15,7 +15,7 @@ import (
 // The script kills the leader during a subscription, and the next leader during a deletion. Then it restarts its own node.
 func TestPubSubAndDeletionAcrossFailovers(t *testing.T) {
 	const keys = 20_000
-	c := proc.StartCluster(t, 3, stable)
+	c := proc.StartCluster(t, 3)
 	own := c.Follower()
 	line := []string{"MSET", "kept 1"}
 	for i := range keys {

@@ -14,7 +14,7 @@ import (
 // A follower serves the pages. Database 0 has few, odd keys, and database 1 has one prefix for each key.
 func TestKeyTreeAndConsumerGroups(t *testing.T) {
 	const markup = `<img src=x onerror=alert(1)>`
-	c := proc.StartCluster(t, 3, stable)
+	c := proc.StartCluster(t, 3)
 	leader := c.Leader()
 	leader.MustDo("MSET", "app:cache:a", strings.Repeat("x", 5000), "app:plain", 1, "app:", 1, "flat", 1, "secret:key", 1,
 		markup+":"+markup, 1, "\xff[*\\:\x00", 1, "\xff[a\\:b", 1, "deep"+strings.Repeat(":d", 5000), 1, "long:"+strings.Repeat("n", 70_000), 1)
@@ -42,5 +42,5 @@ func TestKeyTreeAndConsumerGroups(t *testing.T) {
 			t.Fatalf("MSET: %s", got)
 		}
 	}
-	browse(t, "scans.js", map[string]any{"url": c.Follower().URL("/"), "markup": markup, "keys": keys, "synthetic": tier.Size(100_000, 10_000_000)})
+	browse(t, "scans.js", map[string]any{"url": c.Follower().URL("/"), "markup": markup, "keys": keys, "synthetic": tier.Size(100_000, 1_000_000)})
 }

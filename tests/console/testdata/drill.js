@@ -17,7 +17,7 @@ browse(settings.url, async ({ page, step }) => {
   await page.setViewportSize({ width: 1440, height: 900 });
   await step('the overview names the cause', async () => {
     const patterns = { h1: settings.verdict, '.findings li': settings.finding, '.topology': settings.diagram };
-    const deadline = Date.now() + 45_000;
+    const deadline = Date.now() + settings.timeout;
     while (!await page.evaluate(onScreen, patterns)) {
       if (Date.now() > deadline) throw new Error(`not on the screen: ${JSON.stringify(patterns)}`);
       await page.waitForTimeout(250);
