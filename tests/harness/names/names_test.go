@@ -17,6 +17,7 @@ import (
 // Pods start before DNS lists any of them. Then one pod changes its IP address, then all do, and
 // finally they swap addresses.
 func TestPodsFindEachOther(t *testing.T) {
+	t.Parallel()
 	for _, tt := range tier.Sample(3, []struct {
 		name, join, asked string
 		named             bool
@@ -27,6 +28,7 @@ func TestPodsFindEachOther(t *testing.T) {
 		{"SRV, IPs advertised", "srv=" + service + ",expect=3", service, false},
 	}) {
 		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
 			pods, c := newPods(t, 3, tt.named, tt.join)
 			for _, p := range pods {
 				p.start()
@@ -39,10 +41,10 @@ func TestPodsFindEachOther(t *testing.T) {
 			publish(pods, pods)
 			c.WaitVoters(3)
 			keys := proc.Fill(t, c.Client(), "k", 20)
-			for _, ips := range [][]string{{"127.0.2.1"}, {"127.0.3.1", "127.0.3.2", "127.0.3.3"}, {"127.0.3.2", "127.0.3.3", "127.0.3.1"}} {
+			for _, ips := range [][]string{{"2.1"}, {"3.1", "3.2", "3.3"}, {"3.2", "3.3", "3.1"}} {
 				for i, ip := range ips {
 					pods[i].Kill()
-					pods[i].ip = ip
+					pods[i].ip = pods[i].subnet + ip
 				}
 				for i := range ips {
 					pods[i].start()
@@ -57,6 +59,7 @@ func TestPodsFindEachOther(t *testing.T) {
 
 // While DNS shows each pair of pods only itself, neither pair bootstraps. A later pod joins.
 func TestIncompleteListsDoNotBootstrap(t *testing.T) {
+	t.Parallel()
 	pods, c := newPods(t, 5, false, headless+":8000,expect=4")
 	first := pods[:4]
 	publish(pods[:2], pods[:2])
@@ -76,8 +79,10 @@ func TestIncompleteListsDoNotBootstrap(t *testing.T) {
 // Without an expected node count, a name cannot bootstrap a cluster, but it can be used to join
 // one.
 func TestNameWithoutCountOnlyJoins(t *testing.T) {
+	t.Parallel()
 	for asked, join := range map[string]string{headless: headless + ":8000", service: "srv=" + service} {
 		t.Run(asked, func(t *testing.T) {
+			t.Parallel()
 			pods, c := newPods(t, 3, true, join)
 			publish(pods, pods[:2])
 			pods[0].start()
@@ -93,6 +98,7 @@ func TestNameWithoutCountOnlyJoins(t *testing.T) {
 
 // The first pod restarts with an empty disk while DNS lists no other pod.
 func TestLostDiskDoesNotBootstrap(t *testing.T) {
+	t.Parallel()
 	pods, c := newPods(t, 3, false, headless+":8000,expect=3")
 	publish(pods, pods)
 	for _, p := range pods {
@@ -118,6 +124,7 @@ func TestLostDiskDoesNotBootstrap(t *testing.T) {
 // A certificate that names no node is checked against the name in --join, whichever of its
 // addresses is dialled.
 func TestCertificateHasTheName(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	cert, key := filepath.Join(dir, "crt"), filepath.Join(dir, "key")
 	out, err := exec.Command("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/O=test", "-out", cert, "-keyout", key,

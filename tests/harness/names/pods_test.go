@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
@@ -28,9 +30,10 @@ const (
 // do behind caches.
 type pod struct {
 	*proc.Node
-	ip    string
-	named bool // it advertises its name, not its IP address
-	dns   *zone
+	subnet string // the first two numbers of all addresses in its test, such as "127.1."
+	ip     string
+	named  bool // it advertises its name, not its IP address
+	dns    *zone
 }
 
 func (p *pod) name() string { return p.ID + "." + headless }
@@ -45,6 +48,9 @@ func (p *pod) start() {
 	}
 }
 
+// subnets counts the calls of newPods.
+var subnets atomic.Int32
+
 // newPods returns pods kv-0, kv-1 and so on, which are neither started nor in DNS.
 func newPods(t *testing.T, count int, named bool, join string) (pods []*pod, c *proc.Cluster) {
 	t.Helper()
@@ -52,16 +58,20 @@ func newPods(t *testing.T, count int, named bool, join string) (pods []*pod, c *
 		t.Fatalf("%v: %s", err, out)
 	}
 	c = proc.ClusterOf(t)
+	subnet := fmt.Sprintf("127.%d.", subnets.Add(1)%254+1)
 	for i := range count {
-		dir, server := t.TempDir(), fmt.Sprint("127.0.53.", i+1)
-		p := &pod{ip: fmt.Sprint("127.0.1.", i+1), named: named, dns: serveZone(t, server)}
+		dir, server := t.TempDir(), fmt.Sprint(subnet, "53.", i+1)
+		p := &pod{subnet: subnet, ip: fmt.Sprint(subnet, "1.", i+1), named: named, dns: serveZone(t, server)}
 		p.Node = proc.NewNode(t, fmt.Sprint("kv-", i), "--join", join)
 		conf := filepath.Join(dir, "resolv.conf")
 		proc.Must(t, os.WriteFile(conf, []byte("nameserver "+server+"\n"), 0o600))
 		p.Binary = filepath.Join(dir, "pod")
 		p.Env = []string{"GODEBUG=netdns=go", "POD_CONF=" + conf, "POD_PROGRAM=" + proc.Build(t)}
 		const script = "#!/bin/sh\n" + `exec unshare -m sh -c 'mount --bind "$POD_CONF" /etc/resolv.conf && exec "$POD_PROGRAM" "$@"' raftkv "$@"` + "\n"
-		proc.Must(t, os.WriteFile(p.Binary, []byte(script), 0o700))
+		syscall.ForkLock.RLock() // a child that inherited the open file would make it unexecutable
+		err := os.WriteFile(p.Binary, []byte(script), 0o700)
+		syscall.ForkLock.RUnlock()
+		proc.Must(t, err)
 		pods = append(pods, p)
 		c.Add(p.Node)
 	}

@@ -17,9 +17,10 @@ func awaitArchived(t *testing.T, n *proc.Node) {
 }
 
 func TestArchive(t *testing.T) {
+	t.Parallel()
 	server := Start(t)
 	const place = "s3://" + Bucket + "/kv"
-	c := proc.StartCluster(t, 3, "--backup-to", place)
+	c := proc.StartCluster(t, 3, "--s3-endpoint", server.URL, "--backup-to", place)
 	keys := proc.Fill(t, c.Client(), "before", 100)
 	awaitArchived(t, c.Leader())
 
@@ -34,8 +35,8 @@ func TestArchive(t *testing.T) {
 	awaitPersistence(t, n, "archive_gaps:0")
 
 	index := regexp.MustCompile(`command=FLUSHALL index=(\d+)`).FindStringSubmatch(n.LogTail(100))[1]
-	prints(t, index, "restore", place, "--list")
-	prints(t, "0 keys", "restore", place, "--dry-run")
-	prints(t, "Loaded "+strconv.Itoa(len(keys)), "restore", place+"/", "--until", index, "--node", n.RESP)
+	server.prints(t, index, "restore", place, "--list")
+	server.prints(t, "0 keys", "restore", place, "--dry-run")
+	server.prints(t, "Loaded "+strconv.Itoa(len(keys)), "restore", place+"/", "--until", index, "--node", n.RESP)
 	proc.WantKeys(t, []*proc.Node{n}, keys)
 }

@@ -18,6 +18,7 @@ import (
 // issuer stands in for STS, the container agents and the instance metadata service, on 127.0.0.1. The bucket
 // accepts only its credentials, whose key and session token hold their expiry.
 type issuer struct {
+	bucket         *Server
 	url, tokenFile string
 	lifetime       time.Duration
 	token          atomic.Value // the only token that it accepts
@@ -33,8 +34,9 @@ func startIssuer(t *testing.T, lifetime time.Duration) *issuer {
 		}
 		return time.Now().Unix() < expiry
 	}
-	Start(t).Authorize.Store(&authorize)
-	s := &issuer{tokenFile: filepath.Join(t.TempDir(), "token"), lifetime: lifetime}
+	s := &issuer{bucket: Start(t), tokenFile: filepath.Join(t.TempDir(), "token"), lifetime: lifetime}
+	s.bucket.Authorize.Store(&authorize)
+	useEndpoint(t, s.bucket.URL)
 	s.rotate(t, "private-first-token")
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
@@ -118,9 +120,9 @@ func TestNodeWithWebIdentity(t *testing.T) {
 		t.Errorf("the node shows:\n%s", shown)
 	}
 
-	prints(t, "2 keys", append([]string{"backup", place + "/manual.rdb", "--node", n.RESP}, flags...)...)
-	prints(t, "2 keys", append([]string{"restore", place + "/manual.rdb", "--dry-run"}, flags...)...)
-	prints(t, "2 keys", append([]string{"restore", place, "--dry-run"}, flags...)...)
-	prints(t, "2 keys", append([]string{"verify", place + "/manual.rdb"}, flags...)...)
-	prints(t, "k2", append([]string{"log", "--archive", place}, flags...)...)
+	s.bucket.prints(t, "2 keys", append([]string{"backup", place + "/manual.rdb", "--node", n.RESP}, flags...)...)
+	s.bucket.prints(t, "2 keys", append([]string{"restore", place + "/manual.rdb", "--dry-run"}, flags...)...)
+	s.bucket.prints(t, "2 keys", append([]string{"restore", place, "--dry-run"}, flags...)...)
+	s.bucket.prints(t, "2 keys", append([]string{"verify", place + "/manual.rdb"}, flags...)...)
+	s.bucket.prints(t, "k2", append([]string{"log", "--archive", place}, flags...)...)
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -15,12 +14,13 @@ import (
 )
 
 func TestEncryptedBucket(t *testing.T) {
+	t.Parallel()
 	const place = "s3://" + Bucket + "/kv"
 	server, key := Start(t), filepath.Join(t.TempDir(), "key")
 	await := func(pattern string, args ...string) {
 		t.Helper()
 		proc.Eventually(t, proc.Timeout, "raftkv "+args[0], func() error {
-			out, err := exec.Command(proc.Build(t), args...).CombinedOutput()
+			out, err := server.command(t, args...).CombinedOutput()
 			if err != nil || !regexp.MustCompile("(?s)"+pattern).Match(out) {
 				return errors.New(string(out))
 			}
@@ -28,7 +28,7 @@ func TestEncryptedBucket(t *testing.T) {
 		})
 	}
 	await("Wrote key", "keygen", key)
-	n := proc.StartCluster(t, 1, "--backup-to", place, "--backup-every", "1s", "--encryption-key-file", key).Leader()
+	n := proc.StartCluster(t, 1, "--s3-endpoint", server.URL, "--backup-to", place, "--backup-every", "1s", "--encryption-key-file", key).Leader()
 	n.MustDo("SET", "k", "v")
 	awaitArchived(t, n)
 	await("has 1 key.*has 1 key.*Verified", "verify", place, "--encryption-key-file", key)

@@ -11,10 +11,13 @@ import (
 )
 
 func TestSeveralGroups(t *testing.T) {
+	t.Parallel()
 	const place = "s3://" + Bucket + "/kv"
-	bucket, err := store.NewS3(place, store.S3Config{Endpoint: Start(t).URL})
+	server := Start(t)
+	bucket, err := store.NewS3(place, store.S3Config{Endpoint: server.URL})
 	proc.Must(t, err)
-	s := proc.StartSharded(t, 2, 1, "--backup-to", place, "--backup-every", "1s", "--backup-keep", "100", "--leader-wait", "1s")
+	s := proc.StartSharded(t, 2, 1, "--s3-endpoint", server.URL, "--backup-to", place, "--backup-every", "1s",
+		"--backup-keep", "100", "--leader-wait", "1s")
 	home, g2, client := s.Home.Leader(), s.Groups["g2"].Leader(), s.Client()
 	keys := proc.Fill(t, client, "key", 200)
 	awaitArchived(t, home)
@@ -34,7 +37,7 @@ func TestSeveralGroups(t *testing.T) {
 			t.Errorf("%s was not written by the home group", name)
 		}
 	}
-	prints(t, "has 200 keys", "restore", place+"/"+slices.Max(names), "--dry-run")
+	server.prints(t, "has 200 keys", "restore", place+"/"+slices.Max(names), "--dry-run")
 
 	// The keys are restored from their former owners into their current owners.
 	until := proc.Moment()
@@ -43,9 +46,9 @@ func TestSeveralGroups(t *testing.T) {
 		n.MustDo("FLUSHALL")
 		awaitArchived(t, n)
 	}
-	prints(t, "Group g2", "restore", place, "--list")
-	prints(t, "has 0 keys", "restore", place, "--dry-run")
-	prints(t, fmt.Sprint("Loaded ", len(keys)), "restore", place, "--until", until, "--node", g2.RESP)
+	server.prints(t, "Group g2", "restore", place, "--list")
+	server.prints(t, "has 0 keys", "restore", place, "--dry-run")
+	server.prints(t, fmt.Sprint("Loaded ", len(keys)), "restore", place, "--until", until, "--node", g2.RESP)
 	for _, key := range keys {
 		if got, err := client.Get(t.Context(), key).Result(); got != key {
 			t.Fatalf("GET %s: got %q, %v", key, got, err)

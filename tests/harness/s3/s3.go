@@ -2,6 +2,7 @@
 package s3
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -30,8 +31,7 @@ type Server struct {
 	handler http.Handler
 }
 
-// Start starts a server on 127.0.0.1. It overrides all AWS environment variables for the test, so
-// neither the test nor its subprocesses can reach another server.
+// Start starts a server on 127.0.0.1. The test passes its URL to each client, or calls useEndpoint.
 func Start(tb testing.TB) *Server {
 	tb.Helper()
 	backend := s3mem.New()
@@ -49,23 +49,28 @@ func Start(tb testing.TB) *Server {
 	}))
 	tb.Cleanup(server.Close)
 	s.URL = server.URL
-	useEndpoint(tb, s.URL)
 	return s
 }
 
-func useEndpoint(tb testing.TB, url string) {
+// resetEnvironment overrides all AWS environment variables, so that neither the tests nor their subprocesses can reach
+// a server that they do not name.
+func resetEnvironment() (err error) {
 	for _, v := range os.Environ() {
 		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") || strings.HasPrefix(name, "RAFTKV_S3_") {
-			tb.Setenv(name, "")
+			err = errors.Join(err, os.Unsetenv(name))
 		}
 	}
 	for name, value := range map[string]string{
-		"AWS_ENDPOINT_URL": url, "AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test-secret",
+		"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test-secret",
 		"AWS_SHARED_CREDENTIALS_FILE": os.DevNull, "AWS_CONFIG_FILE": os.DevNull,
 	} {
-		tb.Setenv(name, value)
+		err = errors.Join(err, os.Setenv(name, value))
 	}
+	return err
 }
+
+// useEndpoint makes url the default endpoint of a test that is not parallel.
+func useEndpoint(tb testing.TB, url string) { tb.Setenv("AWS_ENDPOINT_URL", url) }
 
 // Uploads returns how many uploads were begun, and neither completed nor aborted.
 func (s *Server) Uploads() int {

@@ -16,15 +16,21 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
-func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
+func TestMain(m *testing.M) {
+	if err := resetEnvironment(); err != nil {
+		panic(err)
+	}
+	os.Exit(proc.Main(m))
+}
 
 func TestScheduledBackups(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	server := Start(t)
 	const place = "s3://" + Bucket + "/kv"
 	bucket, err := store.NewS3(place, store.S3Config{Endpoint: server.URL})
 	proc.Must(t, err)
-	c := proc.StartCluster(t, 3, "--backup-to", place, "--backup-every", "1s", "--backup-keep", "2", "--backup-keep-for", "1s")
+	c := proc.StartCluster(t, 3, "--s3-endpoint", server.URL, "--backup-to", place, "--backup-every", "1s", "--backup-keep", "2", "--backup-keep-for", "1s")
 	finished := func() []string {
 		names, err := bucket.List(ctx, "")
 		proc.Must(t, err)
@@ -79,17 +85,17 @@ func TestScheduledBackups(t *testing.T) {
 		}
 		return nil
 	})
-	prints(t, "1 key in", "backup", place+"/by-hand.rdb", "--node", n.RESP)
+	server.prints(t, "1 key in", "backup", place+"/by-hand.rdb", "--node", n.RESP)
 	for _, n := range c.Nodes {
 		n.Kill()
 	}
 	fresh := proc.NewNode(t, "fresh")
 	restore := []string{"restore", place + "/" + slices.Max(finished()), "--node-id", fresh.ID, "--data-dir", fresh.Dir}
-	prints(t, "only node", append(restore, proc.RestoreFlags()...)...)
+	server.prints(t, "only node", append(restore, proc.RestoreFlags()...)...)
 	if got := fresh.Start().WaitReady(proc.Timeout).MustDo("GET", "k"); got != "second" {
 		t.Errorf("restored: %v", got)
 	}
-	prints(t, "1 key", "restore", place+"/by-hand.rdb", "--dry-run")
+	server.prints(t, "1 key", "restore", place+"/by-hand.rdb", "--dry-run")
 }
 
 // awaitPersistence waits until INFO persistence has a line.
@@ -103,12 +109,17 @@ func awaitPersistence(t *testing.T, n *proc.Node, line string) {
 	})
 }
 
-// prints runs a subcommand, which must succeed and print a text.
-func prints(t *testing.T, text string, args ...string) {
-	t.Helper()
+// command returns a subcommand that uses the server.
+func (s *Server) command(t *testing.T, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), proc.Build(t), args...)
-	cmd.Env = proc.Environ()
-	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), text) {
+	cmd.Env = append(proc.Environ(), "AWS_ENDPOINT_URL="+s.URL)
+	return cmd
+}
+
+// prints runs a subcommand, which must succeed and print a text.
+func (s *Server) prints(t *testing.T, text string, args ...string) {
+	t.Helper()
+	if out, err := s.command(t, args...).CombinedOutput(); err != nil || !strings.Contains(string(out), text) {
 		t.Fatalf("raftkv %q: %v, %s; want %q", args, err, out, text)
 	}
 }

@@ -29,6 +29,8 @@ import (
 
 // seaweed is a real S3 server behind a proxy that injects faults.
 type seaweed struct {
+	Server // only its URL is set, to that of the proxy
+
 	direct http.Handler
 	fault  atomic.Pointer[http.HandlerFunc]
 }
@@ -66,7 +68,8 @@ func startSeaweed(t *testing.T) *seaweed {
 	s.inject(s.direct.ServeHTTP)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { (*s.fault.Load())(w, r) }))
 	t.Cleanup(proxy.Close)
-	useEndpoint(t, proxy.URL)
+	s.URL = proxy.URL
+	useEndpoint(t, s.URL)
 	return s
 }
 
@@ -106,7 +109,7 @@ func (s *seaweed) testArchive(t *testing.T) {
 	if early.Load() > 0 {
 		t.Errorf("%d heads were written within a second of the previous one", early.Load())
 	}
-	t.Run("latest", func(t *testing.T) { prints(t, "has 3 keys", "restore", place, "--dry-run") })
+	t.Run("latest", func(t *testing.T) { s.prints(t, "has 3 keys", "restore", place, "--dry-run") })
 	n.Kill()
 	var seen sync.Map
 	s.inject(func(w http.ResponseWriter, r *http.Request) {
@@ -115,8 +118,8 @@ func (s *seaweed) testArchive(t *testing.T) {
 		}
 		s.direct.ServeHTTP(w, r)
 	})
-	prints(t, "has 3 keys", "restore", place+"/", "--dry-run")
-	prints(t, "Verified", "verify", place)
+	s.prints(t, "has 3 keys", "restore", place+"/", "--dry-run")
+	s.prints(t, "Verified", "verify", place)
 }
 
 // A group whose first base is slow gets no slots until it has one.
@@ -144,8 +147,8 @@ func (s *seaweed) testNewGroup(t *testing.T) {
 	c.WaitBalanced()
 	awaitArchived(t, g2)
 	awaitArchived(t, c.Home.Leader())
-	prints(t, "has 100 keys", "restore", place, "--dry-run", "--until", moment)
-	prints(t, "with all groups: restorable", "verify", place)
+	s.prints(t, "has 100 keys", "restore", place, "--dry-run", "--until", moment)
+	s.prints(t, "with all groups: restorable", "verify", place)
 }
 
 func (s *seaweed) testPruning(t *testing.T) {
@@ -200,6 +203,6 @@ func (s *seaweed) testSlowUplink(t *testing.T) {
 		r.Body = slowBody{r.Body, time.Duration(tier.Size(100_000_000, 450_000))}
 		s.direct.ServeHTTP(w, r)
 	})
-	prints(t, fmt.Sprint("has ", keys, " keys"), "backup", file, "--node", n.RESP)
-	prints(t, fmt.Sprint("Loaded ", keys, " keys"), "restore", file, "--node", n.RESP, "--flush")
+	s.prints(t, fmt.Sprint("has ", keys, " keys"), "backup", file, "--node", n.RESP)
+	s.prints(t, fmt.Sprint("Loaded ", keys, " keys"), "restore", file, "--node", n.RESP, "--flush")
 }

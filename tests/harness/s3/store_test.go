@@ -39,8 +39,9 @@ func want(t *testing.T, s store.Store, content []byte, names ...string) {
 }
 
 func TestWritesAreAtomic(t *testing.T) {
+	t.Parallel()
 	server := Start(t)
-	bucket, err := store.NewS3("s3://"+Bucket+"/some/path/", store.S3Config{})
+	bucket, err := store.NewS3("s3://"+Bucket+"/some/path/", store.S3Config{Endpoint: server.URL})
 	proc.Must(t, err)
 	large := make([]byte, 16<<20) // exactly two upload parts, so the last part is full
 	rand.NewChaCha8([32]byte{}).Read(large)
@@ -83,7 +84,6 @@ func TestS3ConfigErrors(t *testing.T) {
 	refused("s3://me:hunter2@backups", "", "must not contain credentials")
 	refused("s3://me:hunter2/+x@backups", "", "must not contain credentials")
 	refused("s3://backups", strings.Replace(server.URL, "//", "//me:hunter2@", 1), "missing or invalid S3 endpoint")
-	t.Setenv("AWS_ENDPOINT_URL", "")
 	refused("s3://backups", "", "missing or invalid S3 endpoint")
 	t.Setenv("AWS_ACCESS_KEY_ID", "")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "")

@@ -11,6 +11,7 @@ import (
 )
 
 func TestDelay(t *testing.T) {
+	t.Parallel()
 	const roundTrip = 20 * time.Millisecond
 	n := newNetwork(t, 2)
 	if err := n.Delay(roundTrip); err != nil {

@@ -12,6 +12,7 @@ import (
 
 // The sender aborts its connection, so only a held packet can bring the line, not a retransmission.
 func TestHeldPacketsArriveLate(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t, 2)
 	got := lines(t, n.Side(1))
 	c, err := n.Side(0).DialLocal(t.Context(), fmt.Sprintf("%s:%d", n.Side(1).Host(), port))

@@ -86,8 +86,8 @@ func (n *Network) awaitLinks() error {
 
 // awaitUp waits until all Ethernet links of a namespace are up.
 func awaitUp(nl *netlink.Handle) error {
-	const patience, pause = 20 * time.Second, 5 * time.Millisecond
-	for end := time.Now().Add(patience); ; time.Sleep(pause) {
+	const timeout, pause = time.Minute, 5 * time.Millisecond
+	for end := time.Now().Add(timeout); ; time.Sleep(pause) {
 		links, err := nl.LinkList()
 		if err != nil {
 			return err
@@ -102,7 +102,7 @@ func awaitUp(nl *netlink.Handle) error {
 			return nil
 		}
 		if time.Now().After(end) {
-			return fmt.Errorf("link %s did not come up within %s", down, patience)
+			return fmt.Errorf("link %s did not come up within %s", down, timeout)
 		}
 	}
 }

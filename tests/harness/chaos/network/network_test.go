@@ -18,14 +18,14 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
-func TestMain(m *testing.M) { os.Exit(Main(m.Run)) }
+func TestMain(m *testing.M) { os.Exit(Main(func() int { return proc.Main(m) })) }
 
 const (
 	port = 7000
 	// passes is the delivery timeout on an open path on a busy machine. dropped is how long to wait
 	// for a message that must not arrive; it is long enough to cover TCP retransmission (200 ms,
 	// 600 ms, and so on).
-	passes  = 10 * time.Second
+	passes  = proc.Timeout
 	dropped = 1500 * time.Millisecond
 )
 
@@ -116,6 +116,7 @@ func lost(t *testing.T, got <-chan string) {
 // A cut drops traffic on existing and new connections in one direction only. Data sent meanwhile
 // arrives once the path is restored.
 func TestCutIsOneWayAndSilent(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t, 3)
 	a, b, c := n.Side(0), n.Side(1), n.Side(2)
 	atA, atB := lines(t, a), lines(t, b)
@@ -148,6 +149,7 @@ func TestCutIsOneWayAndSilent(t *testing.T) {
 
 // A cut also affects the clients next to a node, but they can always reach their own node.
 func TestClientsShareTheirSide(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t, 2)
 	atA := lines(t, n.Side(0))
 	own, other := connect(t, n.Side(0), n.Side(0)), connect(t, n.Side(1), n.Side(0))
@@ -162,6 +164,7 @@ func TestClientsShareTheirSide(t *testing.T) {
 
 // Two faults may cut the same path; it opens after both are over.
 func TestCutsAreCounted(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t, 2)
 	atB := lines(t, n.Side(1))
 	c := connect(t, n.Side(0), n.Side(1))
@@ -181,6 +184,7 @@ func TestCutsAreCounted(t *testing.T) {
 // A refused path resets existing connections and refuses new ones immediately. The reverse
 // direction and other sides are unaffected.
 func TestRefuseIsOneWayAndLoud(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t, 3)
 	a, b, c := n.Side(0), n.Side(1), n.Side(2)
 	atA, atB, atC := lines(t, a), lines(t, b), lines(t, c)
@@ -236,6 +240,7 @@ func TestRefuseIsOneWayAndLoud(t *testing.T) {
 
 // A process started on a side is in that side's namespace, and dies with the network.
 func TestStart(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t, 2)
 	cmd := exec.Command("cat", "/proc/net/fib_trie")
 	var out strings.Builder
