@@ -17,6 +17,8 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tier"
+	"github.com/raftkv/raftkv/tests/support/tmpdir"
 )
 
 // seedEnv overrides the default seed.
@@ -27,8 +29,11 @@ const seedEnv = "RAFTKV_CHAOS_SEED"
 func TestMain(m *testing.M) { os.Exit(runTests(m)) }
 
 func runTests(m *testing.M) (code int) {
+	if nightly := tier.Size(false, true); nightly { // its tests mount volumes
+		tmpdir.UseDisk()
+	}
 	if network.Inside() || os.Getenv(proc.FaultsEnv) != "" {
-		return network.Main(m.Run)
+		return network.Main(func() int { return proc.Main(m) })
 	}
 	binary, err := proc.Binary("faults")
 	if err != nil {
@@ -88,10 +93,14 @@ func shortRun(t *testing.T, opts Options, run func(context.Context, Options) (*R
 	}
 }
 
-// started returns a run with a live cluster but no clients or faults.
-func started(t *testing.T) *run {
+// started returns a run with a live cluster but no clients or faults. Unless the flags say otherwise, a stall causes no
+// election.
+func started(t *testing.T, flags ...string) *run {
 	t.Helper()
-	r, err := newRun(Options{Binary: os.Getenv(proc.FaultsEnv), Dir: t.TempDir(), Nodes: 3, Out: output{t}, RightClocks: true})
+	r, err := newRun(Options{
+		Binary: os.Getenv(proc.FaultsEnv), Dir: t.TempDir(), Nodes: 3, Out: output{t}, RightClocks: true,
+		flags: append([]string{"--network", "wan"}, flags...),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,13 +111,17 @@ func started(t *testing.T) *run {
 // A run must notice that a cluster has lost an acknowledged write. The nodes are real; the write
 // is only in the history.
 func TestLostWriteIsNoticed(t *testing.T) {
+	t.Parallel()
 	r := started(t)
 	s := workload.NewSession(r.rec, r.places[0], workload.Plain)
 	defer s.Close()
-	op := s.Do(context.Background(), check.Op{Workload: check.Register, Kind: check.Set, Key: "k", Arg: "made"})
-	if op.Outcome != check.OK {
-		t.Fatal(op.Error)
-	}
+	var op check.Op
+	proc.Eventually(t, settleTimeout, "a write", func() error { // a session gives up after a few seconds
+		if op = s.Do(t.Context(), check.Op{Workload: check.Register, Kind: check.Set, Key: "k", Arg: "made"}); op.Outcome != check.OK {
+			return errors.New(op.Error)
+		}
+		return nil
+	})
 	op.Arg, op.Call, op.Return = "never made", r.rec.History.Now(), r.rec.History.Now()
 	r.rec.History.Record(op)
 	r.finish()
@@ -124,6 +137,7 @@ func TestLostWriteIsNoticed(t *testing.T) {
 
 // A run must notice nodes with different keys, even if no client named the key.
 func TestDifferentKeysAreNoticed(t *testing.T) {
+	t.Parallel()
 	r := started(t)
 	odd := r.fleet.Nodes[2]
 	// The node that differs is replaced by one that forms a cluster of its own.
@@ -142,6 +156,7 @@ func TestDifferentKeysAreNoticed(t *testing.T) {
 
 // A run must detect a cluster that does not recover, and an unexpected process exit.
 func TestPermanentOutageIsNoticed(t *testing.T) {
+	t.Parallel()
 	r := started(t)
 	r.settle = 3 * time.Second
 	if found := r.fleet.Faults(); len(found) > 0 {

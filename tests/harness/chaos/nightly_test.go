@@ -16,6 +16,7 @@ func TestChaos(t *testing.T) { shortRun(t, Options{Duration: 25 * time.Second, U
 
 // A run must notice a healthy status while writes fail. The status knows nothing of the clients' permissions.
 func TestFalseHealthIsNoticed(t *testing.T) {
+	t.Parallel()
 	r := started(t)
 	proc.Must(t, r.groups[0].Admin("ACL", "SETUSER", "default", "-set"))
 	proc.Eventually(t, settleTimeout, "a violation", func() error {
@@ -33,6 +34,7 @@ func TestFalseHealthIsNoticed(t *testing.T) {
 
 // A run must notice each change of an abandoned history. This cluster keeps them all, because it is never promoted.
 func TestAbandonedChangesAreNoticed(t *testing.T) {
+	t.Parallel()
 	r := started(t)
 	if r.checkTraces(r.fleet.Nodes); len(r.violations) > 0 {
 		t.Fatalf("before any change: %q", r.violations)

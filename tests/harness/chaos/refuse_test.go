@@ -14,6 +14,7 @@ import (
 // A leader that refuses all its followers' connections is replaced, and its acknowledged writes
 // survive.
 func TestUnreachableLeaderIsReplaced(t *testing.T) {
+	t.Parallel()
 	r := started(t)
 	old := r.fleet.AwaitLeader(settleTimeout)
 	if _, err := old.Do(context.Background(), "SET", "k", "v"); err != nil {

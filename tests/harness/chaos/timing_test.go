@@ -35,7 +35,7 @@ func (r *run) leaderAndTerm(t *testing.T) string {
 // A firewall that rejects one follower's connections makes the leader look dead to that follower.
 // The other follower still reaches the leader, so leadership must not change.
 func TestRefusedFollowerKeepsLeader(t *testing.T) {
-	r := started(t)
+	r := started(t, proc.ShortTimeouts...)
 	before := r.leaderAndTerm(t)
 	f, err := r.envs[0].Inject("refuse-leader", rand.New(rand.NewPCG(1, 0)))
 	if err != nil {

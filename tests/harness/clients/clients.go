@@ -113,6 +113,8 @@ type Paths struct {
 	Root   string // of the module
 	Binary string // raftkv with the faults tag, which package fleet needs for clocks
 	Dir    string // for data and logs
+
+	flags []string // for the nodes of a test
 }
 
 func (p Paths) drivers() string {
@@ -184,7 +186,7 @@ func (c *Client) script(p Paths, words []string) *exec.Cmd {
 	}
 	cmd := exec.Command(words[0], words[1:]...)
 	cmd.Dir = p.drivers()
-	cmd.Env = append(os.Environ(), "NODE_PATH="+modules, "LC_ALL=C.UTF-8")
+	cmd.Env = append(os.Environ(), "NODE_PATH="+modules, "NODE_COMPILE_CACHE="+p.built("..", "node-compile-cache"), "LC_ALL=C.UTF-8")
 	if c.modules != "" {
 		cmd.Env = append(cmd.Env, "PYTHONPATH="+p.built(c.modules))
 	}

@@ -15,12 +15,12 @@ import (
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
-// TestMain builds raftkv and the drivers while the machine's network is available, in case go has
-// to download something. Then it runs the tests in a private network.
 // tested holds the clients of this tier. Only the nightly tier has the JVMs, which take long to start, and the
 // variants of Go libraries, each of which takes a minute to compile.
 var tested = tier.Size(slices.DeleteFunc(slices.Clone(All), func(c *Client) bool { return c.class != "" || len(c.build) > 1 }), All)
 
+// TestMain builds raftkv and the drivers while the machine's network is available, in case go has
+// to download something. Then it runs the tests in a private network.
 func TestMain(m *testing.M) {
 	code, err := runTests(m)
 	if err != nil {
@@ -50,31 +50,30 @@ func paths(t *testing.T) Paths {
 	return Paths{Root: root, Binary: proc.BuildFaults(t), Dir: t.TempDir()}
 }
 
-// need fails the test if a client is not installed.
-func need(t *testing.T, c *Client, p Paths) {
-	t.Helper()
-	if err := c.Missing(p); err != nil {
-		t.Fatalf("%v: run make deps", err)
-	}
+// steadyPaths is like paths, and gives the nodes long timeouts, so that a stall causes no election.
+func steadyPaths(t *testing.T) Paths {
+	p := paths(t)
+	p.flags = []string{"--network", "wan"}
+	return p
 }
 
 // In every mode, each client's features work, no write is lost when the leader is killed, and the
 // client recovers. Clients of a forwarding follower see no errors. The leader is restarted, because
 // some libraries never leave a dead address.
 func TestClientsThroughKill(t *testing.T) {
-	p := paths(t)
+	t.Parallel()
+	p := steadyPaths(t)
 	plan, err := NewPlan("")
 	proc.Must(t, err)
 	plan.Clients = tested
-	for _, c := range plan.Clients {
-		need(t, c, p)
-	}
 	outcomes, err := Trial{Paths: p, System: RaftKV, Fault: Restart, Pairs: plan.Pairs(RaftKV), Watch: proc.Timeout}.Run()
 	proc.Must(t, err)
 	for _, pair := range plan.Pairs(RaftKV) {
 		t.Run(pair.Client.Name+"/"+string(pair.Mode), func(t *testing.T) {
 			o := outcomes[pair]
-			proc.Must(t, o.Broken)
+			if o.Broken != nil {
+				t.Fatalf("%v; if the library is missing, run make deps", o.Broken)
+			}
 			if o.Lost > 0 || !o.Recovered || (pair.Mode == Single || pair.Mode == HTTP) && o.Errors+o.Twice > 0 {
 				t.Errorf("%+v", *o)
 			}
@@ -83,9 +82,8 @@ func TestClientsThroughKill(t *testing.T) {
 }
 
 func TestTools(t *testing.T) {
-	p := paths(t)
-	need(t, CLI, p)
-	checks, err := Tools(p)
+	t.Parallel()
+	checks, err := Tools(steadyPaths(t))
 	proc.Must(t, err)
 	for _, c := range checks {
 		if c.Err != nil {

@@ -9,9 +9,7 @@ import (
 )
 
 func TestRedissonLocksThroughFailovers(t *testing.T) {
-	p := paths(t)
-	need(t, contenders, p)
-	table, err := LockTrial{System: RaftKV, Modes: redisson.Modes, Failovers: lockFailovers}.Run(p)
+	table, err := LockTrial{System: RaftKV, Modes: redisson.Modes, Failovers: 20}.Run(paths(t))
 	proc.Must(t, err)
 	for _, failure := range table.Failures() {
 		t.Error(failure)

@@ -26,7 +26,7 @@ var RaftKV = &System{Name: "RaftKV", Modes: []Mode{Single, Cluster, Sentinel, Un
 type nodes struct{ *fleet.Fleet }
 
 func newNodes(nw *network.Network, p Paths) (servers, error) {
-	f, err := fleet.New(nw, fleet.Options{Binary: p.Binary, Dir: p.Dir})
+	f, err := fleet.New(nw, fleet.Options{Binary: p.Binary, Dir: p.Dir, Flags: p.flags})
 	if err != nil {
 		return nil, err
 	}

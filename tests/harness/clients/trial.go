@@ -192,8 +192,7 @@ func (t Trial) run(s *deployment) (map[Pair]*Outcome, error) {
 			return nil, err
 		}
 	}
-	awaitSteady(writers, time.Now().Add(minWatch), time.Until(fault.Add(t.Watch)))
-	end := time.Now()
+	end := awaitSteady(writers, time.Now().Add(minWatch), time.Until(fault.Add(t.Watch)))
 	stop()
 	for _, d := range writers {
 		stored, err := s.stored(d)
@@ -225,13 +224,15 @@ func (s *deployment) startDrivers(pairs []Pair) (drivers []*driver) {
 	return drivers
 }
 
-// awaitSteady waits up to limit for all drivers to be steady after since. The outcomes show any
-// that are not.
-func awaitSteady(drivers []*driver, since time.Time, limit time.Duration) {
-	unsteady := func(d *driver) bool { return !d.answers().steady(since, time.Now()) }
-	for end := time.Now().Add(limit); time.Now().Before(end) && slices.ContainsFunc(drivers, unsteady); {
+// awaitSteady waits up to limit for all drivers to be steady after since, and returns the time of its last
+// check. The outcomes show any driver that is not steady.
+func awaitSteady(drivers []*driver, since time.Time, limit time.Duration) time.Time {
+	now := time.Now()
+	unsteady := func(d *driver) bool { return !d.answers().steady(since, now) }
+	for end := now.Add(limit); now.Before(end) && slices.ContainsFunc(drivers, unsteady); now = time.Now() {
 		time.Sleep(100 * time.Millisecond)
 	}
+	return now
 }
 
 func (s *deployment) inject(fault Fault) error {

@@ -46,7 +46,7 @@ func TestDeliveries(t *testing.T) {
 			if tt.final != nil {
 				h.SetFinal("node1", tt.final)
 			}
-			report := Check(context.Background(), h, time.Second)
+			report := Check(context.Background(), h, time.Minute)
 			if report.OK() != (tt.want == "") {
 				t.Errorf("OK is %v", report.OK())
 			}

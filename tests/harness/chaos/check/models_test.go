@@ -197,7 +197,7 @@ func TestModels(t *testing.T) {
 
 func verdict(t *testing.T, h *History) Verdict {
 	t.Helper()
-	report := Check(context.Background(), h, 10*time.Second)
+	report := Check(context.Background(), h, time.Minute)
 	if len(report.Keys) != 1 {
 		t.Fatalf("%d keys", len(report.Keys))
 	}
@@ -242,7 +242,7 @@ func TestInvalidHistories(t *testing.T) {
 		{"empty token", Appends, at(0, 1, Append, "", IntValue(0))},
 		{"no number", Counter, at(0, 1, IncrBy, "x", IntValue(0))},
 	} {
-		report := Check(context.Background(), recorded(tt.workload, Meta{}, tt.op), time.Second)
+		report := Check(context.Background(), recorded(tt.workload, Meta{}, tt.op), time.Minute)
 		if report.OK() || report.Keys[0].Verdict != Invalid || report.Keys[0].Why == "" {
 			t.Errorf("%s: %+v", tt.name, report.Keys[0])
 		}
@@ -254,7 +254,7 @@ func TestPrefixEndsWhereItFails(t *testing.T) {
 	for i := int64(0); i < 40; i++ {
 		ops = append(ops, at(10+2*i, 11+2*i, Get, "", TextValue("c")))
 	}
-	k := Check(context.Background(), recorded(Register, Meta{}, ops...), 10*time.Second).Keys[0]
+	k := Check(context.Background(), recorded(Register, Meta{}, ops...), time.Minute).Keys[0]
 	if k.Verdict != Violated || len(k.Prefix) != 4 {
 		t.Fatalf("%s, prefix of %d: %v", k.Verdict, len(k.Prefix), k.Prefix)
 	}

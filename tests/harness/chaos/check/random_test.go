@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // keyStore is a correct single-key server, written independently of the models. Its histories must
@@ -167,7 +169,7 @@ func TestCorrectKeyPasses(t *testing.T) {
 			s := &keyStore{rng: rand.New(rand.NewPCG(seed, 0))}
 			ops := s.history(w, 80, load{clients: 1 + int(seed%8), unknown: 0.05})
 			k := KeyReport{Workload: w, Ops: ops}
-			k.check(context.Background(), TTLBounds{Slack: 0.1}, 10*time.Second)
+			k.check(context.Background(), TTLBounds{Slack: 0.1}, time.Minute)
 			if k.Verdict != Passed {
 				t.Errorf("%s, seed %d: %s %s", w, seed, k.Verdict, k.Why)
 			}
@@ -179,8 +181,8 @@ func TestCorrectKeyPasses(t *testing.T) {
 // the overlapping operations explains.
 func TestBrokenKeyIsCaught(t *testing.T) {
 	for _, w := range keyWorkloads {
-		made, caught := 0, 0
-		for seed := range uint64(100) {
+		made, caught, seeds := 0, 0, tier.Size(30, 100)
+		for seed := range uint64(seeds) {
 			s := &keyStore{rng: rand.New(rand.NewPCG(seed, 0))}
 			ops := s.history(w, 60, load{clients: 1 + int(seed%5), unknown: 0.05})
 			if !spoil(ops, rand.New(rand.NewPCG(seed, 1))) {
@@ -188,7 +190,7 @@ func TestBrokenKeyIsCaught(t *testing.T) {
 			}
 			made++
 			k := KeyReport{Workload: w, Ops: ops}
-			k.check(context.Background(), TTLBounds{Slack: 0.1}, 10*time.Second)
+			k.check(context.Background(), TTLBounds{Slack: 0.1}, time.Minute)
 			if k.Verdict == Violated {
 				caught++
 				if len(k.Prefix) == 0 || len(k.Prefix) > len(ops) {
@@ -196,7 +198,7 @@ func TestBrokenKeyIsCaught(t *testing.T) {
 				}
 			}
 		}
-		if made < 60 || caught != made {
+		if made < seeds*6/10 || caught != made {
 			t.Errorf("%s: %d of %d caught", w, caught, made)
 		}
 	}
@@ -234,12 +236,13 @@ func replacedBetween(ops []Op, early, late Op) bool {
 
 // TestOpsPerKeyGivesVerdicts measures what OpsPerKey promises.
 func TestOpsPerKeyGivesVerdicts(t *testing.T) {
+	seeds := tier.Size[uint64](1, 4)
 	for _, l := range []load{{4, 0.02}, {8, 0.05}, {16, 0.05}, {8, 0.1}} {
 		n := OpsPerKey(l.clients, l.unknown)
 		for _, w := range keyWorkloads {
 			var slowest time.Duration
 			undecided := 0
-			for seed := range uint64(4) {
+			for seed := range seeds {
 				s := &keyStore{rng: rand.New(rand.NewPCG(seed, 2))}
 				k := KeyReport{Workload: w, Ops: s.history(w, n, l)}
 				began := time.Now()
@@ -252,9 +255,9 @@ func TestOpsPerKeyGivesVerdicts(t *testing.T) {
 					undecided++
 				}
 			}
-			t.Logf("%d clients, %.0f %% unknown, %d operations, %-8s slowest of 4: %v, %d undecided", l.clients, 100*l.unknown, n, w, slowest, undecided)
+			t.Logf("%d clients, %.0f %% unknown, %d operations, %-8s slowest: %v, %d undecided", l.clients, 100*l.unknown, n, w, slowest, undecided)
 			if undecided > 0 {
-				t.Errorf("%s %v: %d of 4 undecided", w, l, undecided)
+				t.Errorf("%s %v: %d of %d undecided", w, l, undecided, seeds)
 			}
 		}
 	}

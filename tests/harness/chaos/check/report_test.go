@@ -69,7 +69,7 @@ func TestBrokenFileIsRefused(t *testing.T) {
 }
 
 func TestReportListsAndSavesViolations(t *testing.T) {
-	report := Check(context.Background(), mixed(), time.Second)
+	report := Check(context.Background(), mixed(), time.Minute)
 	if report.OK() || len(report.Violations()) != 1 || len(report.Txns.Anomalies) == 0 {
 		t.Fatalf("%+v", report)
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/raftkv/raftkv/tests/support/cputime"
 )
 
 // tx returns an acknowledged transaction during [from, to] ms.
@@ -352,17 +354,18 @@ func changeRead(ops []Op, rng *rand.Rand, change func(string) string) bool {
 	return false
 }
 
-// The limit allows for a busy machine and the race detector. BenchmarkTxns measures the actual
-// time.
+// The search for cycles must not be quadratic. BenchmarkTxns measures the actual time.
 func TestTwentyThousandTransactions(t *testing.T) {
-	ops := newListStore(1).history(20_000, 16)
-	report := CheckTxns(ops)
-	if len(report.Anomalies) > 0 || report.Txns < 18_000 {
-		t.Fatalf("%v %v", report, report.Anomalies)
+	cost := func(count int) time.Duration {
+		ops := newListStore(1).history(count, 16)
+		return cputime.Of(func() {
+			if report := CheckTxns(ops); len(report.Anomalies) > 0 || report.Txns < count*9/10 {
+				t.Fatalf("%v %v", report, report.Anomalies)
+			}
+		})
 	}
-	t.Log(report)
-	if report.Took > 20*time.Second {
-		t.Errorf("took %v", report.Took)
+	if small, large := cost(1000), cost(20_000); large > 150*small {
+		t.Errorf("1,000 transactions took %v, and 20,000 took %v", small, large)
 	}
 }
 

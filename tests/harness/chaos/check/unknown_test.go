@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 func answered(o *Op) { o.Outcome, o.Result, o.Error = Unknown, Value{}, "UNKNOWN the outcome" }
@@ -88,7 +90,7 @@ func TestReductionsKeepTheRuleForUnknown(t *testing.T) {
 	for _, w := range []Workload{Register, Counter, Appends} {
 		m, _ := modelOf(w, TTLBounds{})
 		verdicts := map[bool]int{}
-		for seed := range uint64(500) {
+		for seed := range tier.Size[uint64](100, 500) {
 			s := &keyStore{rng: rand.New(rand.NewPCG(seed, 0))}
 			ops := s.history(w, 16, load{clients: 1 + int(seed%4), unknown: 0.3})
 			for i := range ops {

@@ -14,10 +14,12 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/peer"
+	"github.com/raftkv/raftkv/tests/support/tmpdir"
 )
 
 // TestMain builds the binary while the machine's network is available, and runs the tests in a private network.
 func TestMain(m *testing.M) {
+	tmpdir.UseDisk() // files in memory would count against the nodes' limits
 	binary := os.Getenv(proc.BinaryEnv)
 	if binary == "" {
 		var err error

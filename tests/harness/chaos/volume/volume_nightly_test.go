@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/raftkv/raftkv/tests/support/tmpdir"
 )
 
 // mount mounts a volume over dir. run runs a command that sees the volume, and returns its output. The caller must be
@@ -40,7 +42,7 @@ func mount(t *testing.T, dir string, o Options) (v *Volume, run func(name string
 }
 
 func TestPageCacheOutlivesAProcess(t *testing.T) {
-	dir := t.TempDir()
+	dir := tmpdir.OnDisk(t)
 	_, run := mount(t, dir, Options{})
 	path := filepath.Join(dir, "file")
 	// These writes bypass the volume, so a reader sees the second one only if the cached page is gone.
@@ -66,7 +68,7 @@ func TestFaults(t *testing.T) {
 }
 
 func checkFaults(t *testing.T, o Options) {
-	dir := t.TempDir()
+	dir := tmpdir.OnDisk(t)
 	v, run := mount(t, dir, o)
 	dd := func(name, args string) string {
 		return run("dd", strings.Fields("status=none if=/dev/zero bs=64K of="+dir+"/"+name+" "+args)...)
@@ -99,7 +101,7 @@ func checkFaults(t *testing.T, o Options) {
 }
 
 func TestStalls(t *testing.T) {
-	dir, stalls := t.TempDir(), new(Stalls)
+	dir, stalls := tmpdir.OnDisk(t), new(Stalls)
 	t.Cleanup(stalls.Heal)
 	_, run := mount(t, dir, Options{Stalls: stalls, Name: "v", Shared: true})
 	const script = `cd "$0" && mkdir d && printf x >d/a-12.tmp && sync d/a-12.tmp && mv d/a-12.tmp d/QZ-7 && cat d/QZ-7 && rm -r d`

@@ -80,6 +80,7 @@ func TestRedisPasses(t *testing.T) {
 	pool := Start(rec, Options{Seed: 1, Places: []Place{p, p, p}, Workloads: workloads, Each: 2, Pace: 10 * time.Millisecond})
 	quiet := check.Fault{Kind: check.Quiet, From: rec.History.Now()}
 	time.Sleep(4 * time.Second)
+	proc.Eventually(t, proc.Timeout, "a busy machine catches up", func() error { return checkResults(rec.History.Ops()) })
 	quiet.To = rec.History.Now()
 	pool.Stop()
 	rec.History.AddFault(quiet)
@@ -103,15 +104,20 @@ func TestRedisPasses(t *testing.T) {
 	for text, times := range rec.Unexplained() {
 		t.Errorf("%d times %s", times, text)
 	}
+}
+
+// checkResults returns an error unless each kind of operation has had a result.
+func checkResults(ops []check.Op) error {
 	results := map[check.Kind]int{}
-	for _, op := range rec.History.Ops() {
+	for _, op := range ops {
 		if op.Outcome == check.OK && !op.Result.Nil && (op.Kind != check.Listen || len(op.Result.List) > 0) {
 			results[op.Kind]++
 		}
 	}
 	for _, kind := range []check.Kind{check.Pop, check.Move, check.Deliver, check.Tail, check.Claim, check.Ack, check.Listen, check.Recall, check.Lock, check.Extend, check.Unlock, check.Admit, check.Txn} {
 		if results[kind] == 0 {
-			t.Errorf("no %s ever got anything", kind)
+			return fmt.Errorf("no %s ever got anything", kind)
 		}
 	}
+	return nil
 }
