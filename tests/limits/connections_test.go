@@ -82,9 +82,7 @@ func testDescriptors(t *testing.T, timed bool) {
 func openFiles(t *testing.T, n *proc.Node) int {
 	t.Helper()
 	list, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.PID()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	return len(list)
 }
 

@@ -9,6 +9,8 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // large stores values over 1 MB, which span several log entries, in every possible way.
@@ -46,14 +48,10 @@ func large(t *testing.T, tg *target) {
 			if method == http.MethodPut {
 				req, err = http.NewRequest(method, url, bytes.NewReader(value))
 			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			proc.Must(t, err)
 			req.Header.Set("Accept", "application/octet-stream")
 			res, err := http.DefaultClient.Do(req)
-			if err != nil {
-				t.Fatal(err)
-			}
+			proc.Must(t, err)
 			body, err := io.ReadAll(res.Body)
 			res.Body.Close()
 			if err != nil || res.StatusCode != http.StatusOK {

@@ -163,9 +163,7 @@ func (tg *target) watchMemory(t *testing.T) (peak func() int) {
 func logged(t *testing.T, n *proc.Node, text string) int {
 	t.Helper()
 	log, err := os.ReadFile(n.LogPath)
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	return strings.Count(string(log), text)
 }
 
@@ -182,9 +180,7 @@ func wrapper(t *testing.T, descriptors int) string {
 		run = "setpriv --bounding-set=-sys_resource " + run
 	}
 	script := fmt.Sprintf("#!/bin/sh\nulimit -n %d || exit 1\nexec %s \"$@\"\n", descriptors, run)
-	if err := os.WriteFile(path, []byte(script), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, os.WriteFile(path, []byte(script), 0o755))
 	return path
 }
 

@@ -49,9 +49,7 @@ func TestShortArgumentsOnAFullNode(t *testing.T) {
 	}
 	requests.Wait()
 
-	if got := takePeak(t, node) - r.mappedFiles(); got > limit+r.unlimitedBytes() {
-		t.Errorf("the node took %d MiB of %d", got/mib, limit/mib)
-	}
+	wantWithinLimit(t, node, limit)
 	proc.Eventually(t, proc.Timeout, "a command with fewer arguments is accepted", func() error {
 		_, err := node.Do(append([]any{"DEL"}, slices.Repeat([]any{"a"}, args/4)...)...)
 		return err
@@ -85,10 +83,7 @@ func TestSplitCommandsOnASmallNode(t *testing.T) {
 	if served.Load() == 0 {
 		t.Error("no command was served")
 	}
-	r := &commandRun{t: t, node: node, limit: limit}
-	if got := takePeak(t, node) - r.mappedFiles(); got > limit+r.unlimitedBytes() {
-		t.Errorf("the node took %d MiB of %d", got/mib, limit/mib)
-	}
+	wantWithinLimit(t, node, limit)
 	proc.Eventually(t, proc.Timeout, "the memory is released", func() error {
 		_, err := node.Do(command...)
 		return err

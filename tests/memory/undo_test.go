@@ -26,3 +26,11 @@ func limitedPeak(t *testing.T, n *proc.Node, limit int64) int64 {
 	r := commandRun{t: t, node: n, limit: limit}
 	return takePeak(t, n) - r.mappedFiles() - r.unlimitedBytes()
 }
+
+// wantWithinLimit checks a node's peak since the previous call of takePeak.
+func wantWithinLimit(t *testing.T, n *proc.Node, limit int64) {
+	t.Helper()
+	if got := limitedPeak(t, n, limit); got > limit {
+		t.Errorf("the node took %d MiB of %d", got/mib, limit/mib)
+	}
+}

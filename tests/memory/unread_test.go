@@ -51,8 +51,5 @@ func TestUnreadRepliesFitTheLimit(t *testing.T) {
 			t.Fatalf("reply %d of the paused client: %d bytes, %v", i, len(reply), err)
 		}
 	}
-	r := &commandRun{t: t, node: node, limit: limit}
-	if got := takePeak(t, node) - r.mappedFiles(); got > limit+r.unlimitedBytes() {
-		t.Errorf("the node took %d MiB of %d", got/mib, limit/mib)
-	}
+	wantWithinLimit(t, node, limit)
 }

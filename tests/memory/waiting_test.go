@@ -66,10 +66,7 @@ func TestLargeRequestsTakeTurns(t *testing.T) {
 		}
 		clients.Wait()
 	}
-	r := &commandRun{t: t, node: node, limit: limit}
-	if got := takePeak(t, node) - r.mappedFiles(); got > limit+r.unlimitedBytes() {
-		t.Errorf("the node took %d MiB of %d", got/mib, limit/mib)
-	}
+	wantWithinLimit(t, node, limit)
 }
 
 // A routed command holds its memory while the router sends a copy to a session, where it needs memory again. That

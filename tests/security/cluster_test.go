@@ -30,9 +30,7 @@ func observe(t *testing.T, c *proc.Cluster) *observer {
 	}
 	w.leader.MustDo(mset...)
 	status, err := w.leader.Status()
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	w.status = status
 	w.other = attack.StartBystander(t, dialAs(t, w.leader, "default", w.leader.Password), attack.Load{})
 	return w
@@ -60,9 +58,7 @@ func (w *observer) attack(t *testing.T, where, name string, fn func(t *testing.T
 func (w *observer) unchanged(t *testing.T) bool {
 	t.Helper()
 	now, err := w.leader.Status()
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	stays := now.Role == "leader" && now.Term == w.status.Term && len(now.Nodes) == len(w.status.Nodes)
 	if !stays {
 		t.Errorf("%s is %s in term %d of %d members, was leader in %d of %d", w.leader.ID, now.Role, now.Term, len(now.Nodes), w.status.Term, len(w.status.Nodes))

@@ -54,9 +54,7 @@ func TestFilesArePrivate(t *testing.T) {
 				seen[rel] = true
 				return err
 			}
-			if err := filepath.WalkDir(n.Dir, look); err != nil {
-				t.Fatal(err)
-			}
+			proc.Must(t, filepath.WalkDir(n.Dir, look))
 			for _, name := range []string{".", "identity.json", "lock", "vote.db", "snapshots", "users.json"} {
 				if !seen[name] {
 					t.Errorf("there is no %s among %v", name, seen)
@@ -124,9 +122,7 @@ func TestWarnsOfReadableFiles(t *testing.T) {
 func passwordFile(t *testing.T, n *proc.Node, mode os.FileMode) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "raftkv.yml")
-	if err := os.WriteFile(path, []byte("requirepass: "+password+"\n"), mode); err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, os.WriteFile(path, []byte("requirepass: "+password+"\n"), mode))
 	chmod(t, path, mode)
 	n.Flags, n.Password = append(n.Flags, "--config", path), password
 	return path
@@ -134,7 +130,5 @@ func passwordFile(t *testing.T, n *proc.Node, mode os.FileMode) string {
 
 func chmod(t *testing.T, path string, mode os.FileMode) {
 	t.Helper()
-	if err := os.Chmod(path, mode); err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, os.Chmod(path, mode))
 }

@@ -18,9 +18,7 @@ import (
 func httpDo(t *testing.T, n *proc.Node, method, path, body, user, password string) (int, string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(ctx, method, n.URL("/"), strings.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	r.URL = &url.URL{Scheme: r.URL.Scheme, Host: r.URL.Host, Opaque: path}
 	if user != "" {
 		r.SetBasicAuth(user, password)
@@ -30,14 +28,10 @@ func httpDo(t *testing.T, n *proc.Node, method, path, body, user, password strin
 		Transport:     &http.Transport{TLSClientConfig: n.TLS, DisableKeepAlives: true},
 	}
 	res, err := c.Do(r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	defer res.Body.Close()
 	text, err := io.ReadAll(res.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	return res.StatusCode, string(text)
 }
 

@@ -53,9 +53,7 @@ func noSecrets(t *testing.T, c *proc.Cluster, tokens ...string) {
 	t.Helper()
 	for _, n := range c.Nodes {
 		text, err := os.ReadFile(n.LogPath)
-		if err != nil {
-			t.Fatal(err)
-		}
+		proc.Must(t, err)
 		logText := string(text)
 		for _, ask := range [][]any{{"INFO", "everything"}, {"CONFIG", "GET", "*"}, {"SLOWLOG", "GET", "-1"}, {"RAFT.STATUS"}, {"RAFT.TOKEN", "LIST"}} {
 			logText += fmt.Sprint(n.MustDo(ask...))

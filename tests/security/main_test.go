@@ -86,16 +86,12 @@ func (a authority) flags(name string) []string {
 func (a authority) client(t *testing.T, names ...string) *tls.Config {
 	t.Helper()
 	text, err := os.ReadFile(a.file("ca.crt"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	c := &tls.Config{RootCAs: x509.NewCertPool()}
 	c.RootCAs.AppendCertsFromPEM(text)
 	for _, name := range names {
 		pair, err := tls.LoadX509KeyPair(a.file(name+".crt"), a.file(name+".key"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		proc.Must(t, err)
 		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
 	return c
@@ -134,8 +130,6 @@ const password = "hush-password-of-default"
 func read(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	return string(text)
 }

@@ -72,9 +72,7 @@ func insideNamespace(t *testing.T) string {
 	}
 	path := filepath.Join(t.TempDir(), "raftkv")
 	inner := fmt.Sprintf(`ip link set lo up && ip address add %s/32 dev lo && exec %s "$@"`, outside, proc.Build(t))
-	if err := os.WriteFile(path, []byte("#!/bin/sh\nexec unshare -n sh -c '"+inner+"' raftkv \"$@\"\n"), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, os.WriteFile(path, []byte("#!/bin/sh\nexec unshare -n sh -c '"+inner+"' raftkv \"$@\"\n"), 0o755))
 	return path
 }
 

@@ -77,9 +77,7 @@ func (f forgery) attack(t *testing.T, c net.Conn) []byte {
 func connect(t *testing.T, addr string) net.Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	return c
 }
 

@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -73,7 +74,7 @@ func TestPasswordsDoNotLeak(t *testing.T) {
 		}
 	}
 	forms := secretForms(join)
-	for _, name := range sorted(places) {
+	for _, name := range slices.Sorted(maps.Keys(places)) {
 		w.attack(t, inOutputs, name, func(t *testing.T) (string, string) {
 			size := 0
 			for _, n := range c.Nodes {
@@ -158,15 +159,6 @@ func watched(t *testing.T, n *proc.Node, monitor *client) string {
 	return monitor.all.String()
 }
 
-func sorted(m map[string]func(*proc.Node) string) []string {
-	names := make([]string, 0, len(m))
-	for name := range m {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
-}
-
 // secretForms returns the strings to search for: the word common to all passwords and a token, in
 // plain text and common encodings. Base64 has three forms, depending on alignment.
 func secretForms(join string) []string {
@@ -236,9 +228,7 @@ func files(t *testing.T, dir string) string {
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	return all.String()
 }
 
@@ -268,9 +258,7 @@ func leaksInConfigErrors(t *testing.T) (leaks int) {
 			"\trequirepass: hush-a\n", "requirepass: @hush-a\n", "requirepass: *hush\n", "requirepass: 'hush-a\nport: 1\n", "requirepass: hush-a\nmaxclients: x\n", "join-token: hush-token\n", "requirepass: !!int hush-a\n", "- hush-a\n", "hush-a\n", "requirepass: [[hush-a]]\n",
 		} {
 			path := filepath.Join(t.TempDir(), "raftkv.yml")
-			if err := os.WriteFile(path, []byte(yaml), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			proc.Must(t, os.WriteFile(path, []byte(yaml), 0o600))
 			start(nil, "--config", path)
 		}
 		for _, env := range []string{"RAFTKV_REQUIREPAS=hush-a", "RAFTKV_JOIN_TOKEN=hush-a", "RAFTKV_PASSWORD=hush-a"} {

@@ -16,19 +16,17 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // sign issues a node certificate as an external CA would, and writes NAME.crt and NAME.key.
 func (a authority) sign(t *testing.T, name string, change func(*x509.Certificate)) {
 	t.Helper()
 	ca, err := tls.LoadX509KeyPair(a.file("ca.crt"), a.file("ca.key"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	c := &x509.Certificate{
 		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: name},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
@@ -38,19 +36,13 @@ func (a authority) sign(t *testing.T, name string, change func(*x509.Certificate
 	}
 	change(c)
 	der, err := x509.CreateCertificate(rand.Reader, c, ca.Leaf, key.Public(), ca.PrivateKey)
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	secret, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	for file, block := range map[string]*pem.Block{
 		name + ".crt": {Type: "CERTIFICATE", Bytes: der}, name + ".key": {Type: "PRIVATE KEY", Bytes: secret},
 	} {
-		if err := os.WriteFile(a.file(file), pem.EncodeToMemory(block), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		proc.Must(t, os.WriteFile(a.file(file), pem.EncodeToMemory(block), 0o600))
 	}
 }
 

@@ -173,16 +173,12 @@ func TestAuthOnAJoiningNode(t *testing.T) {
 		}
 	}
 	r, err := http.NewRequestWithContext(ctx, "POST", n.URL("/console/api/login"), strings.NewReader(`{"user":"app","password":"pw"}`))
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	r.Header.Set("Console-Session", "none")
 	r.Header.Set("Content-Type", "application/json")
 	r.Close = true
 	res, err := new(http.Client).Do(r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	defer res.Body.Close()
 	if res.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("console login: got %s, want 503", res.Status)

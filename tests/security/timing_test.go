@@ -77,9 +77,7 @@ func TestAuthTakesConstantTime(t *testing.T) {
 			basic := base64.StdEncoding.EncodeToString([]byte(g.user + ":" + g.password))
 			say(t, c, "GET /key/k HTTP/1.1\r\nHost: x\r\nAuthorization: Basic "+basic+"\r\n\r\n")
 			res, err := http.ReadResponse(c.Reader, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			proc.Must(t, err)
 			_, _ = io.Copy(io.Discard, res.Body)
 			if res.StatusCode != http.StatusUnauthorized {
 				t.Fatalf("%s: %s", g.name, res.Status)
@@ -98,9 +96,7 @@ func say(t *testing.T, c *bufio.ReadWriter, text string) {
 	if err == nil {
 		err = c.Flush()
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 }
 
 const series = 5

@@ -29,26 +29,20 @@ func TestClusterWithTLS(t *testing.T) {
 	})
 	defer client.Close()
 	for _, key := range []string{"a", "b", "c"} {
-		if err := client.Set(ctx, key, strings.Repeat(key, 100_000), 0).Err(); err != nil {
-			t.Fatal(err)
-		}
+		proc.Must(t, client.Set(ctx, key, strings.Repeat(key, 100_000), 0).Err())
 	}
 	follower := c.Follower()
 	httpClient, done := follower.HTTPClient()
 	defer done()
 	res, err := httpClient.Get(follower.URL("/key/a"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	body, _ := io.ReadAll(res.Body)
 	res.Body.Close()
 	if res.StatusCode != http.StatusOK || !strings.Contains(string(body), "aaaa") {
 		t.Errorf("GET at a follower: %s, %.80s", res.Status, body)
 	}
 	put, err := http.NewRequestWithContext(ctx, http.MethodPut, follower.URL("/key/web"), strings.NewReader(`{"value": "x"}`))
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	if res, err = httpClient.Do(put); err != nil { // redirected to the leader's URL
 		t.Fatal(err)
 	}
@@ -115,9 +109,7 @@ func TestPlaintextOnATLSPort(t *testing.T) {
 func sendRaw(t *testing.T, addr, say string) string {
 	t.Helper()
 	c, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	defer c.Close()
 	c.SetDeadline(time.Now().Add(proc.Timeout))
 	if _, err := c.Write([]byte(say)); err != nil {
@@ -141,9 +133,7 @@ func TestCertificateReload(t *testing.T) {
 		replace(t, a.file(name), renewed.file(name))
 	}
 	for _, name := range []string{"node1.crt", "node1.key"} {
-		if err := os.Remove(renewed.file(name)); err != nil {
-			t.Fatal(err)
-		}
+		proc.Must(t, os.Remove(renewed.file(name)))
 	}
 	renewed.make(t, "--node-id", "node1")
 	replace(t, renewed.file("node1.crt"), a.file("node1.crt"))
@@ -155,9 +145,7 @@ func TestCertificateReload(t *testing.T) {
 		return nil
 	})
 	// If the new file is invalid, the node logs an error and keeps the old certificate.
-	if err := os.WriteFile(a.file("node1.crt"), []byte("broken"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, os.WriteFile(a.file("node1.crt"), []byte("broken"), 0o600))
 	n.Signal(syscall.SIGHUP)
 	n.AwaitLog(t, "SIGHUP: cannot reload certificates")
 	replace(t, renewed.file("node1.crt"), a.file("node1.crt"))
@@ -185,9 +173,7 @@ func TestCertificateReload(t *testing.T) {
 func serial(t *testing.T, n *proc.Node) string {
 	t.Helper()
 	c, err := tls.Dial("tcp", n.RESP, &tls.Config{InsecureSkipVerify: true, GetClientCertificate: n.TLS.GetClientCertificate})
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	defer c.Close()
 	return c.ConnectionState().PeerCertificates[0].SerialNumber.String()
 }
@@ -202,7 +188,5 @@ func replace(t *testing.T, from, to string) {
 	if err == nil {
 		err = os.Rename(to+".new", to)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 }

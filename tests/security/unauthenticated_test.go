@@ -168,9 +168,7 @@ func listening(t *testing.T, pid int) (addrs []string) {
 	t.Helper()
 	mine := map[string]bool{}
 	fds, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Must(t, err)
 	if len(fds) == 0 {
 		t.Fatal("cannot list a process's open files on this system")
 	}
@@ -188,9 +186,7 @@ func listening(t *testing.T, pid int) (addrs []string) {
 			}
 			host, port, _ := strings.Cut(f[1], ":")
 			number, err := strconv.ParseUint(port, 16, 16)
-			if err != nil {
-				t.Fatal(err)
-			}
+			proc.Must(t, err)
 			if host == "0100007F" {
 				host = "127.0.0.1"
 			}
