@@ -14,9 +14,12 @@ func collecting(args string) string {
 	return fmt.Sprintf(" REDUCE COLLECT %d %s AS c", len(strings.Fields(args)), args)
 }
 
+var collectedDocuments = []string{
+	"city a n 10 title red", "city b n 3 title blue", "city a n 8 title red extra x", "title green",
+}
+
 func TestCollect(t *testing.T) {
 	const all, bad = "* GROUPBY 0", "Bad arguments for COLLECT: "
-	documents := []string{"city a n 10 title red", "city b n 3 title blue", "city a n 8 title red extra x", "title green"}
 	for _, tt := range [][2]string{
 		{all + collecting("FIELDS 2 @n @n SORTBY 1 @n"), "[1 [c [[n 3] [n 8] [n 10] []]]]"},
 		{all + collecting("fields 1 @__key limit 1 2 sortby 2 @n desc"), "[1 [c [[__key d2] [__key d1]]]]"},
@@ -48,14 +51,22 @@ func TestCollect(t *testing.T) {
 		{all + collecting("FIELDS * LIMIT -1 1"), "LIMIT offset must be a non-negative integer"},
 		{all + collecting("FIELDS * LIMIT 0 0"), "LIMIT count must be a positive integer"},
 		{"*" + strings.Repeat(" GROUPBY 0"+collecting("FIELDS *"), 9), "An aggregation is limited to 8 GROUPBY steps with COLLECT"},
-		{"* APPLY '" + strings.Repeat("x", 1<<15) + "' AS a" + strings.Repeat(" APPLY format('%s%s',@a,@a) AS a", 8) +
-			" APPLY @a AS b APPLY @a AS d APPLY @a AS e APPLY @a AS f APPLY @a AS g APPLY @a AS h APPLY @a AS i GROUPBY 0" +
-			collecting("FIELDS *"), string(errTooLarge)},
 	} {
 		for n := 1; n <= 3; n += 2 {
-			if got := reply(spread(t, n, documents...), tt[0]); got != tt[1] {
+			if got := reply(spread(t, n, collectedDocuments...), tt[0]); got != tt[1] {
 				t.Errorf("%d groups, %.100q:\ngot  %.200q\nwant %q", n, tt[0], got, tt[1])
 			}
+		}
+	}
+}
+
+func TestCollectIsBounded(t *testing.T) {
+	line := "* APPLY '" + strings.Repeat("x", 1<<15) + "' AS a" + strings.Repeat(" APPLY format('%s%s',@a,@a) AS a", 8) +
+		" APPLY @a AS b APPLY @a AS d APPLY @a AS e APPLY @a AS f APPLY @a AS g APPLY @a AS h APPLY @a AS i GROUPBY 0" +
+		collecting("FIELDS *")
+	for n := 1; n <= 3; n += 2 {
+		if got := reply(spread(t, n, collectedDocuments...), line); got != string(errTooLarge) {
+			t.Errorf("%d groups: got %.200q, want %q", n, got, errTooLarge)
 		}
 	}
 }
