@@ -26,7 +26,7 @@ TAGGED := sh "$(CURDIR)/tests/tools/tagged.sh"
 CRASH_MATRICES := TestMigrate|TestRecoverCrashes|TestSegmentsCrashAtEveryStep|TestSegmentsCrashEncrypted|TestSegmentsCrashInRekey|TestEveryBitFlipIsFound|TestDamagedPages
 SLOW_IN_RACE = $(shell grep '^Test' tests/tools/slow-in-race.txt | paste -sd '|' -)
 # The slowest packages start first. Tests of real nodes mostly wait, so a small machine gets extra jobs to use that time.
-SLOWEST := ./fsm ./cluster ./tests/cluster ./server ./tests/security ./tests/sharding
+SLOWEST := ./fsm ./cluster ./tests/cluster ./server
 SLOWEST_INTEGRATION := ./tests/memory ./tests/cluster ./tests/sharding ./server
 MIN_JOBS := $(if $(filter 1 2 3,$(shell getconf _NPROCESSORS_ONLN)),-p 4)
 # The programs of the harness module run in the repository's root, so that relative paths work.

@@ -66,7 +66,7 @@ func signalLeader(t *testing.T, c *proc.Cluster, sig syscall.Signal) (first, gap
 			all.Go(func() { probe(n, stop, answered) })
 		}
 	}
-	client := c.Client()
+	client := c.DefaultClient()
 	if sig == syscall.SIGKILL {
 		client = fastReloadClient(t, c).(*redis.ClusterClient)
 	}
@@ -129,7 +129,7 @@ func TestTermWithUnresponsiveFollower(t *testing.T) {
 	next, silent := others[0], others[1]
 	a, stop, answered := &audit{}, make(chan struct{}), make(chan time.Time, 1)
 	var all sync.WaitGroup
-	all.Go(func() { a.write(c.Client(), 0, stop) })
+	all.Go(func() { a.write(c.DefaultClient(), 0, stop) })
 	a.waitProgress(t, 100)
 	silent.Signal(syscall.SIGSTOP)
 	defer silent.Signal(syscall.SIGCONT)

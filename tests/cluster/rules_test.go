@@ -22,7 +22,7 @@ func TestUsersDuringUpgrade(t *testing.T) {
 	old := proc.BuildReleased(t)
 	var nodes []*proc.Node
 	for i := range 3 {
-		n := proc.NewNode(t, fmt.Sprint("node", i+1), "--network", "wan")
+		n := proc.NewNode(t, fmt.Sprint("node", i+1))
 		n.Binary = old
 		nodes = append(nodes, n)
 	}

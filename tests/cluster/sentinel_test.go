@@ -92,7 +92,7 @@ func shape(reply any) any {
 // rules about SENTINEL.
 func TestSentinelWithOlderMember(t *testing.T) {
 	t.Parallel()
-	old, fresh := proc.NewNode(t, "node1", "--network", "wan"), proc.NewNode(t, "node2", "--forward-addr", ports.Free(t))
+	old, fresh := proc.NewNode(t, "node1"), proc.NewNode(t, "node2", "--forward-addr", ports.Free(t))
 	old.Binary = proc.BuildReleased(t)
 	proc.StartClusterOf(t, old, fresh)
 	proc.Eventually(t, proc.Timeout, "the older member is no Sentinel", func() error {

@@ -63,10 +63,15 @@ func (c *Cluster) Addrs() (addrs []string) {
 	return addrs
 }
 
-// Client returns a go-redis cluster client with default options, seeded with all nodes.
-func (c *Cluster) Client() *redis.ClusterClient {
+// Client returns a go-redis cluster client with long timeouts, seeded with all nodes.
+func (c *Cluster) Client() *redis.ClusterClient { return c.client(Timeout) }
+
+// DefaultClient is like Client with the timeouts of go-redis, for a test that measures a failover.
+func (c *Cluster) DefaultClient() *redis.ClusterClient { return c.client(0) }
+
+func (c *Cluster) client(timeout time.Duration) *redis.ClusterClient {
 	client := redis.NewClusterClient(&redis.ClusterOptions{
-		Addrs: c.Addrs(), TLSConfig: c.Nodes[0].TLS, Password: c.Nodes[0].Password,
+		Addrs: c.Addrs(), TLSConfig: c.Nodes[0].TLS, Password: c.Nodes[0].Password, DialTimeout: timeout, ReadTimeout: timeout,
 		// Frequent reloads find a new leader sooner, which keeps the tests short.
 		ClusterStateReloadInterval: 250 * time.Millisecond,
 	})

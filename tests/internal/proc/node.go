@@ -90,7 +90,7 @@ func (n *Node) start(extra []string) error {
 	if binary == "" {
 		binary = Build(n.tb)
 	}
-	args = slices.Concat(args, supportedFlags(binary, slices.Concat(longTimeouts, StoreFlags())), n.Keys.Flags(), n.Tiering.Flags())
+	args = slices.Concat(args, longTimeouts, storeFlagsFor(binary), n.Keys.Flags(), n.Tiering.Flags())
 	cmd := exec.Command(binary, append(append(args, n.Flags...), extra...)...)
 	cmd.Env = append(Environ(), n.Env...)
 	return n.Launch(cmd)

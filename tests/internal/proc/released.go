@@ -85,21 +85,14 @@ func BuildCommit(commit, dir string) (string, error) {
 	return path, goBuild(dir, "-o", path, "./cmd/raftkv")
 }
 
-// missingFlags lists the default flags of the tests' nodes that a release does not know.
-var missingFlags = map[string][]string{
-	firstRelease:     {"--network", "--data-tiering", "--data-tiering-memory"},
-	version12Release: {"--data-tiering", "--data-tiering-memory"},
-	version13Release: {"--data-tiering", "--data-tiering-memory"},
-}
-
-// supportedFlags returns the pairs of flag and value that a binary knows.
-func supportedFlags(binary string, flags []string) (known []string) {
-	for pair := range slices.Chunk(flags, 2) {
-		if !slices.Contains(missingFlags[filepath.Base(filepath.Dir(binary))], pair[0]) {
-			known = append(known, pair...)
-		}
+// storeFlagsFor is StoreFlags for a binary. The releases below cluster version 14 have no data tiering.
+func storeFlagsFor(binary string) []string {
+	flags := StoreFlags()
+	old := slices.Contains([]string{firstRelease, version12Release, version13Release}, filepath.Base(filepath.Dir(binary)))
+	if at := slices.Index(flags, "--data-tiering"); at >= 0 && old {
+		return flags[:at] // StoreFlags puts them last
 	}
-	return known
+	return flags
 }
 
 // buildRelease builds in the user's cache directory. A commit never changes, so all clones can

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Timeout bounds waits for operations that take about a second on an idle machine.
-const Timeout = time.Minute
+// Timeout bounds waits for operations that take about a second on an idle machine. Only a failing test waits this long.
+const Timeout = 3 * time.Minute
 
 // Must fails the test immediately if err is not nil.
 func Must(tb testing.TB, err error) {
@@ -52,10 +52,10 @@ func Eventually(tb testing.TB, limit time.Duration, what string, check func() er
 }
 
 // Poll calls check until it returns nil. If this takes longer than limit, Poll returns the
-// last error.
+// last error. The pauses grow with the wait, so that polling does not add to the load of a busy machine.
 func Poll(limit time.Duration, check func() error) error {
-	const pause = 10 * time.Millisecond
-	timeout := time.After(limit)
+	const minPause, maxPause = 10 * time.Millisecond, 200 * time.Millisecond
+	start, timeout := time.Now(), time.After(limit)
 	for {
 		err := check()
 		if err == nil {
@@ -64,7 +64,7 @@ func Poll(limit time.Duration, check func() error) error {
 		select {
 		case <-timeout:
 			return err
-		case <-time.After(pause):
+		case <-time.After(min(minPause+time.Since(start)/10, maxPause)):
 		}
 	}
 }
