@@ -153,7 +153,7 @@ integration() {
 	node_packages tests/harness/clients/testdata clients/node
 	python_packages tests/harness/clients/testdata clients/python
 	# The browser and its driver, for tests/console.
-	debian chromium
+	debian chromium-headless-shell
 	node_packages tests/console/testdata console
 	# The shells of the drop-in image, for tests/packaging.
 	sh cmd/packaging/image-drop-in/fetch.sh "$(dpkg --print-architecture)"
