@@ -1,8 +1,12 @@
 package cluster
 
 import (
+	"context"
 	"testing"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/internal/leadership"
+	"github.com/raftkv/raftkv/cluster/internal/ranking"
 )
 
 // trioWithBacklog starts three nodes, of which n3 needs the given number of seconds to copy as many
@@ -88,6 +92,47 @@ func TestTransferToSilentVoterBacksOff(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		if got := stop(); got > 1500*time.Millisecond {
 			t.Errorf("no write for %v, want at most 1.5 s", got)
+		}
+	})
+}
+
+// scriptedSurveys reports the given qualities of the link between n2 and n3, and then repeats the last one.
+type scriptedSurveys struct {
+	leadership.Surveyor
+	links []ranking.Link
+}
+
+func (s *scriptedSurveys) Survey(ctx context.Context) ranking.View {
+	view := s.Poll(ctx)
+	if view.Links.Set("n2", "n3", s.links[0]); len(s.links) > 1 {
+		s.links = s.links[1:]
+	}
+	return view
+}
+
+// A slow link can seem fair once the probes have congested it.
+func TestTransferAfterBadLink(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := trio(t)
+		settle(t, nodes...)
+		surveys := &scriptedSurveys{Surveyor: nodes[0].surveyor}
+		nodes[0].transferer.Surveyor = surveys
+		for i, tt := range []struct {
+			links   []ranking.Link
+			refused bool
+		}{
+			{[]ranking.Link{ranking.Fair}, false},
+			{[]ranking.Link{ranking.Bad, ranking.Fair}, true},
+			{[]ranking.Link{ranking.Fair}, true},
+			{[]ranking.Link{ranking.Fair, ranking.Good}, false},
+		} {
+			surveys.links = tt.links
+			if err := nodes[0].Transfer(background(t), "n3"); tt.refused {
+				wantRefusal(t, "transfer", err, "n3 has a bad link", false)
+			} else if err != nil {
+				t.Fatalf("transfer %d: %v", i, err)
+			}
+			must(t, nodes[0].Transfer(background(t), "n1"))
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/ranking"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 )
@@ -24,6 +25,8 @@ const (
 	maxBacklogRead = 50 * time.Millisecond
 	// After a failed transfer, its target is not tried for minBackoff, doubling up to maxBackoff.
 	minBackoff, maxBackoff = 2 * time.Second, time.Minute
+	// badLinkMemory is how long a target that had a bad link must show that all its links are good.
+	badLinkMemory = time.Minute
 )
 
 // Lags reports whether a voter is unlikely to take over from this leader promptly. It only ranks
@@ -125,6 +128,33 @@ func (t *Transferer) electionTimeout(id string) time.Duration {
 	own := replica.Timing{Heartbeat: t.State.Raft.Load().ReloadableConfig().ElectionTimeout}
 	roundTrip, _ := t.Latency(id)
 	return own.Stretched(roundTrip).Heartbeat
+}
+
+// badLinks remembers the targets that had a bad link. Probes congest a slow link, which raises the estimate of its
+// round trip, and with it the time that the next probes may take. If surveys are repeated, one of them will therefore
+// find such a link fair. The zero value is ready to use.
+type badLinks struct {
+	mu   sync.Mutex
+	seen map[string]time.Time // guarded by mu; by target
+}
+
+// judge records a survey's result for a target. It returns that result, but Bad for Fair within badLinkMemory of a
+// result that was Bad.
+func (b *badLinks) judge(id string, worst ranking.Link) ranking.Link {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.seen == nil {
+		b.seen = make(map[string]time.Time)
+	}
+	switch {
+	case worst == ranking.Bad:
+		b.seen[id] = time.Now()
+	case worst == ranking.Good:
+		delete(b.seen, id)
+	case time.Since(b.seen[id]) < badLinkMemory:
+		return ranking.Bad
+	}
+	return worst
 }
 
 // targetBackoff spaces out the transfers to targets that have failed. The zero value is ready to use.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/ranking"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
@@ -35,6 +36,7 @@ type Transferer struct {
 
 	LastTransferTerm atomic.Uint64 // last term in which this node started a transfer
 	backoff          targetBackoff
+	badLinks         badLinks
 	blockedReads     atomic.Int32 // calls of hasBacklog that have exceeded maxBacklogRead
 }
 
@@ -128,7 +130,7 @@ func (t *Transferer) checkTarget(ctx context.Context, id string) error {
 			obstacle = "is busy applying the log"
 		case target.Isolated:
 			obstacle = "cannot connect to a majority of the voters"
-		case t.Surveyor.Survey(ctx).LosesVoter(id):
+		case t.badLinks.judge(id, t.Surveyor.Survey(ctx).WorstLink(id)) == ranking.Bad:
 			obstacle = "has a bad link to another voter; check for lost or slow packets"
 		default:
 			return nil

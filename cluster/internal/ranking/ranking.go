@@ -118,11 +118,15 @@ func (v View) Judge() Verdict {
 	return Verdict{}
 }
 
-// LosesVoter reports whether the given voter has a bad link to a healthy voter that the leader serves.
-func (v View) LosesVoter(id string) bool {
-	return slices.ContainsFunc(v.where(v.healthy), func(other string) bool {
-		return v.Links.Between(v.Leader, other) == Good && v.Links.Between(id, other) == Bad
-	})
+// WorstLink returns the worst of the given voter's links to the healthy voters that the leader serves.
+func (v View) WorstLink(id string) Link {
+	worst := Good
+	for _, other := range v.where(v.healthy) {
+		if link := v.Links.Between(id, other); link != Good && worst != Bad && v.Links.Between(v.Leader, other) == Good {
+			worst = link
+		}
+	}
+	return worst
 }
 
 // replaces returns the most important reason for which g is clearly better than the leader. It returns None if g is

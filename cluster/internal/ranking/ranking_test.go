@@ -162,9 +162,9 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-func TestLosesVoter(t *testing.T) {
-	for faults, want := range map[string]bool{"": false, "b~c": false, "b-c": true, "b-a": true, "b-c a-c": false, "b-c c:full": false} {
-		if got := newView(3, faults).LosesVoter("b"); got != want {
+func TestWorstLink(t *testing.T) {
+	for faults, want := range map[string]Link{"": Good, "b~c": Fair, "b-c": Bad, "b-a": Bad, "b-a b~c": Bad, "b-c a-c": Good, "b-c c:full": Good} {
+		if got := newView(3, faults).WorstLink("b"); got != want {
 			t.Errorf("with %q: got %v, want %v", faults, got, want)
 		}
 	}
