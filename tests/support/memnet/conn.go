@@ -50,8 +50,8 @@ func (c *conn) Idle() bool {
 }
 
 func (c *conn) Close() error {
-	c.in.update(func() { c.in.reader.closed = true })
-	c.out.update(func() { c.out.writer.closed = true })
+	c.in.close(&c.in.reader)
+	c.out.close(&c.out.writer)
 	return nil
 }
 
@@ -61,12 +61,12 @@ func (c *conn) SetDeadline(t time.Time) error {
 }
 
 func (c *conn) SetReadDeadline(t time.Time) error {
-	c.in.update(func() { c.in.reader.deadline = t })
+	c.in.setDeadline(&c.in.reader, t)
 	return nil
 }
 
 func (c *conn) SetWriteDeadline(t time.Time) error {
-	c.out.update(func() { c.out.writer.deadline = t })
+	c.out.setDeadline(&c.out.writer, t)
 	return nil
 }
 
@@ -84,6 +84,11 @@ type pipe struct {
 type endpoint struct {
 	closed   bool
 	deadline time.Time // zero for none
+	blocked  int       // the number of calls in waitLocked
+	// timer wakes those calls at alarm, which is zero if the timer is not running. It is not stopped when a call
+	// returns, because deadlines are mostly extended, and rarely reached.
+	timer *time.Timer
+	alarm time.Time
 }
 
 // err returns why the endpoint cannot be used, or nil.
@@ -111,17 +116,17 @@ func (p *pipe) read(b []byte) (int, error) {
 		case err != nil:
 			return 0, err
 		case p.buf.Len() > 0 || len(b) == 0:
-			p.changed.Broadcast()
+			p.wakeLocked(&p.writer)
 			return p.buf.Read(b)
 		case p.writer.closed:
 			return 0, io.EOF
 		}
-		p.waitLocked(p.reader.deadline)
+		p.waitLocked(&p.reader)
 	}
 }
 
-// drain waits for bytes and returns all of them. It reports false once none are left and an end is closed.
-func (p *pipe) drain() (b []byte, open bool) {
+// drain waits for bytes and appends all of them to b. It reports false once none are left and an end is closed.
+func (p *pipe) drain(b []byte) (_ []byte, open bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.buf.Len() == 0 {
@@ -130,8 +135,8 @@ func (p *pipe) drain() (b []byte, open bool) {
 		}
 		p.changed.Wait()
 	}
-	p.changed.Broadcast()
-	return bytes.Clone(p.buf.Next(p.buf.Len())), true
+	p.wakeLocked(&p.writer)
+	return append(b, p.buf.Next(p.buf.Len())...), true
 }
 
 func (p *pipe) write(b []byte) (n int, err error) {
@@ -160,16 +165,45 @@ func (p *pipe) write(b []byte) (n int, err error) {
 		if fits > 0 {
 			p.changed.Broadcast()
 		}
-		p.waitLocked(p.writer.deadline)
+		p.waitLocked(&p.writer)
 	}
 }
 
-// waitLocked waits until the pipe changes or the deadline passes.
-func (p *pipe) waitLocked(deadline time.Time) {
-	if !deadline.IsZero() {
-		defer time.AfterFunc(time.Until(deadline), func() { p.update(func() {}) }).Stop()
+// waitLocked waits until the pipe changes or the endpoint's deadline passes. It may return earlier.
+func (p *pipe) waitLocked(e *endpoint) {
+	if !e.deadline.IsZero() && (e.alarm.IsZero() || e.deadline.Before(e.alarm)) {
+		if e.alarm = e.deadline; e.timer == nil {
+			e.timer = time.AfterFunc(time.Until(e.alarm), func() { p.update(func() { e.alarm = time.Time{} }) })
+		} else {
+			e.timer.Reset(time.Until(e.alarm))
+		}
 	}
+	e.blocked++
 	p.changed.Wait()
+	e.blocked--
+}
+
+// wakeLocked wakes the calls that are blocked at an endpoint.
+func (p *pipe) wakeLocked(e *endpoint) {
+	if e.blocked > 0 {
+		p.changed.Broadcast()
+	}
+}
+
+func (p *pipe) setDeadline(e *endpoint, t time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	e.deadline = t
+	p.wakeLocked(e)
+}
+
+// close closes an endpoint.
+func (p *pipe) close(e *endpoint) {
+	p.update(func() {
+		if e.closed = true; e.timer != nil {
+			e.timer.Stop()
+		}
+	})
 }
 
 // update makes a change under the lock and wakes the blocked readers and writers.

@@ -147,8 +147,13 @@ func (f *Fabric) Close() {
 	f.pumps.Wait()
 }
 
-// sleep waits for d, and reports false if ctx is done or the Fabric is closed first.
+// sleep waits for d, and reports false if ctx is done or the Fabric is closed first. A sleep of
+// baseDelay is not interrupted.
 func (f *Fabric) sleep(ctx context.Context, d time.Duration) bool {
+	if d == baseDelay { // the usual case, in which a timer and a select would cost most
+		time.Sleep(d)
+		return ctx.Err() == nil
+	}
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {

@@ -100,3 +100,19 @@ func TestDeadlines(t *testing.T) {
 		}
 	})
 }
+
+func TestMovedDeadline(t *testing.T) {
+	for _, moved := range []time.Duration{2 * time.Second, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			client, _ := connect(t)
+			start := time.Now()
+			client.SetDeadline(start.Add(time.Minute))
+			time.AfterFunc(time.Second, func() { client.SetDeadline(start.Add(moved)) })
+			_, err := client.Read(make([]byte, 1))
+			wantErr(t, "read", err, os.ErrDeadlineExceeded)
+			if got := time.Since(start); got != moved {
+				t.Errorf("the read ended after %s, want %s", got, moved)
+			}
+		})
+	}
+}

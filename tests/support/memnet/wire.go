@@ -40,8 +40,8 @@ func (w *wire) run() {
 func (w *wire) reset() {
 	w.cancel()
 	for _, c := range w.ends {
-		c.in.update(func() { c.in.writer.closed = true })
-		c.out.update(func() { c.out.reader.closed = true })
+		c.in.close(&c.in.writer)
+		c.out.close(&c.out.reader)
 	}
 }
 
@@ -49,18 +49,20 @@ func (w *wire) reset() {
 // flight, so bytes that are written meanwhile wait for up to one more Delay.
 func (w *wire) pump(from, to int) {
 	src, dst := w.ends[from].out, w.ends[to].in
+	var flight []byte
+	var open bool
 	for {
-		flight, open := src.drain()
+		flight, open = src.drain(flight[:0])
 		if !w.transmit(from, to, len(flight)) {
 			w.reset()
 			return
 		}
 		if !open {
-			dst.update(func() { dst.writer.closed = true })
+			dst.close(&dst.writer)
 			return
 		}
 		if !w.deliver(from, to, flight) { // the receiver has closed its end, and answers with a reset
-			src.update(func() { src.reader.closed = true })
+			src.close(&src.reader)
 			return
 		}
 	}
