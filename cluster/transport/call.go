@@ -253,7 +253,8 @@ func (c *caller) closed() bool {
 // read dispatches responses until the connection closes.
 func (c *caller) read() {
 	defer c.close()
-	r := bufio.NewReaderSize(activityReader{c}, 32<<10)
+	r := newFrameReader(activityReader{c})
+	defer releaseFrameReader(r)
 	head := make([]byte, headerSize)
 	for {
 		h, err := readHeader(r, head)

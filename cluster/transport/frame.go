@@ -1,8 +1,10 @@
 package transport
 
 import (
+	"bufio"
 	"encoding/binary"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/raftkv/raftkv/resp/bigcopy"
@@ -85,4 +87,19 @@ func readBody(r io.Reader, n, first int) ([]byte, error) {
 func millis(d time.Duration) uint32 {
 	const maxMillis = 1<<32 - 1
 	return uint32(min(max(d.Milliseconds(), 1), maxMillis))
+}
+
+// frameReaders holds unused read buffers, because each probe opens a connection for a single call.
+var frameReaders = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, 32<<10) }}
+
+// newFrameReader returns a buffered reader of src, which the caller should pass to releaseFrameReader.
+func newFrameReader(src io.Reader) *bufio.Reader {
+	r := frameReaders.Get().(*bufio.Reader)
+	r.Reset(src)
+	return r
+}
+
+func releaseFrameReader(r *bufio.Reader) {
+	r.Reset(nil)
+	frameReaders.Put(r)
 }

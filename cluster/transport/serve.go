@@ -75,7 +75,8 @@ func (t *Transport) serveCalls(l *link) {
 
 // read handles frames until a disconnect or protocol error.
 func (s *session) read() {
-	r := bufio.NewReaderSize(s.link, 32<<10)
+	r := newFrameReader(s.link)
+	defer releaseFrameReader(r)
 	head := make([]byte, headerSize)
 	for {
 		if s.link.stream == streamIntro {
