@@ -20,6 +20,9 @@ import (
 // upgrade as unfinished.
 const raiseTimeout = 5 * callTimeout
 
+// maxRaisePause is the longest pause between two attempts to raise a group's version.
+const maxRaisePause = 8 * pollInterval
+
 // Upgrader raises the cluster version of this node's own group. Its methods are called on the leader.
 type Upgrader interface {
 	// Support asks all members which versions they support.
@@ -100,9 +103,10 @@ func (a *admin) planUpgrade(ctx context.Context, s *shard.State) (api.Upgrade, e
 	return u, nil
 }
 
-// raiseGroup retries until a group has the version or ctx is done.
+// raiseGroup retries until a group has the version or ctx is done. It backs off, because an attempt may pass the
+// cluster secret to every node again.
 func (a *admin) raiseGroup(ctx context.Context, name string, version uint64) (failure error) {
-	for ; ctx.Err() == nil; sleep.For(ctx, pollInterval) {
+	for pause := pollInterval; ctx.Err() == nil; pause = min(2*pause, maxRaisePause) {
 		_, err := topicRaise.Call(ctx, a.callOnce, name, version)
 		if err == nil {
 			return nil
@@ -110,6 +114,7 @@ func (a *admin) raiseGroup(ctx context.Context, name string, version uint64) (fa
 		if ctx.Err() == nil {
 			failure = err
 		}
+		sleep.For(ctx, pause)
 	}
 	return cmp.Or(failure, ctx.Err())
 }
