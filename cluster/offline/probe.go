@@ -14,8 +14,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// probeTimeout is how long a member has to answer a probe.
-const probeTimeout = 3 * time.Second
+// probeTimeout is how long a member has to answer a probe. Tests raise it.
+var probeTimeout = 3 * time.Second
 
 // probeResult describes the listener at an address.
 type probeResult struct {

@@ -9,11 +9,17 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/server/certs"
 )
+
+func TestMain(m *testing.M) {
+	probeTimeout = time.Minute // a busy machine must not reach it
+	m.Run()
+}
 
 // newCA creates a CA and returns a function that issues a node's TLS configuration.
 func newCA(t *testing.T) func(id string) *transport.TLS {

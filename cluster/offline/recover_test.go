@@ -14,7 +14,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -409,15 +408,39 @@ func TestRecoverCountsUnidentifiedPeer(t *testing.T) {
 	}
 }
 
+// expiringContext reports that its deadline has passed once the channel is closed.
+type expiringContext struct {
+	context.Context
+	expired chan struct{}
+}
+
+func (c expiringContext) Done() <-chan struct{} { return c.expired }
+
+func (c expiringContext) Err() error {
+	select {
+	case <-c.expired:
+		return context.DeadlineExceeded
+	default:
+		return nil
+	}
+}
+
 // A silent listener may be a stalled voter.
 func TestRecoverCountsStalledPeer(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	defer ln.Close()
 	dir := survivor(t, false)
 	writeAddressBook(t, dir, map[string]string{"n2": ln.Addr().String()})
-	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
-	defer cancel()
+	ctx := expiringContext{context.Background(), make(chan struct{})}
+	go func() {
+		if conn, err := ln.Accept(); err == nil {
+			defer conn.Close()
+			_, _ = conn.Read(make([]byte, 1)) // the probe has connected
+			close(ctx.expired)
+			<-t.Context().Done()
+		}
+	}()
 	if _, err := OpenRecovery(ctx, dir, PeerOptions{}, Plan{}); err == nil || !strings.Contains(err.Error(), "a quorum may still be available") {
 		t.Errorf("error %v", err)
 	}

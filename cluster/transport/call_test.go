@@ -259,7 +259,8 @@ func TestStuckConnection(t *testing.T) {
 }
 
 // Pending calls fail immediately, and the first call after the restart succeeds.
-func TestPeerRestart(t *testing.T) {
+func TestPeerRestart(t *testing.T) { simulate(t, testPeerRestart) }
+func testPeerRestart(t *testing.T) {
 	b, n1, n2 := pair(t)
 	mustEcho(t, n1, "node2")
 	addr := n2.Addr()

@@ -5,6 +5,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -189,6 +190,13 @@ func TestRefuses(t *testing.T) {
 		}
 	}
 	// Once the backlog is full, the kernel drops new connections, which is not a refusal.
+	socket, err := full.(*net.TCPListener).SyscallConn()
+	if err == nil {
+		err = socket.Control(func(fd uintptr) { _ = syscall.Listen(int(fd), 1) }) // shortens the backlog
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	for range 8192 {
 		c, err := net.DialTimeout("tcp", full.Addr().String(), 50*time.Millisecond)
 		if err != nil {

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"context"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,17 +15,10 @@ func absentPeer(t *testing.T, leads *atomic.Bool) (b *book, a *Transport, addr s
 	gone := start(t, b, Identity{"node2", "X"}, "")
 	addr = gone.Addr()
 	gone.Close()
-	var err error
-	a, err = New(Config{Addr: "127.0.0.1:0", Self: Identity{"node1", "X"}, Resolve: b.resolve, TLS: testTLS(t),
-		Replicates: func(id string, term uint64) bool { return leads.Load() && id == "node2" && term == 7 }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { a.Close() })
-	a.Handle(kindIntro, true, func(_ context.Context, _ Peer, req []byte) ([]byte, error) { return req, nil })
-	b.set("node1", a.Addr())
-	a.Start()
-	a.limits.appendRetry = time.Hour // disable periodic retries
+	a = start(t, b, Identity{"node1", "X"}, "", func(n *Transport) {
+		n.cfg.Replicates = func(id string, term uint64) bool { return leads.Load() && id == "node2" && term == 7 }
+		n.limits.appendRetry = time.Hour // disable periodic retries
+	})
 	return b, a, addr
 }
 
@@ -44,7 +36,8 @@ func entry(term uint64) *raft.AppendEntriesRequest {
 
 // An append to an unreachable node blocks and is sent right after the next handshake, so Raft never
 // backs off.
-func TestAppendWaitsForPeer(t *testing.T) {
+func TestAppendWaitsForPeer(t *testing.T) { simulate(t, testAppendWaitsForPeer) }
+func testAppendWaitsForPeer(t *testing.T) {
 	var leads atomic.Bool
 	leads.Store(true)
 	b, a, addr := absentPeer(t, &leads)
