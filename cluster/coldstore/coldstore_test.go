@@ -9,7 +9,14 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/tests/support/tmpdir"
 )
+
+// TestMain selects a disk, because a file system in memory does not support reads with RWF_NOWAIT.
+func TestMain(m *testing.M) {
+	tmpdir.UseDisk()
+	m.Run()
+}
 
 func must(t *testing.T, err error) {
 	t.Helper()

@@ -13,8 +13,10 @@ import (
 	"path/filepath"
 	"reflect"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -491,6 +493,7 @@ func TestMain(m *testing.M) {
 	if dir := os.Getenv(holdSegmentsEnv); dir != "" {
 		hold(Segmented.Open(dir, uuid))
 	}
+	debug.SetGCPercent(400) // the crash tests copy many small disks
 	os.Exit(m.Run())
 }
 
@@ -520,7 +523,8 @@ func TestInUse(t *testing.T) {
 		t.Fatalf("child: %q", line)
 	}
 	for name, open := range map[string]func(string, string) (*BoltLog, error){"open": OpenLog, "create": CreateLog} {
-		_, err := open(path, uuid)
+		var err error
+		synctest.Test(t, func(*testing.T) { _, err = open(path, uuid) }) // it waits for lockTimeout
 		if !errors.Is(err, ErrInUse) {
 			t.Errorf("%s while another process holds it: %v, want ErrInUse", name, err)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/sys/uring"
+	"github.com/raftkv/raftkv/tests/support/tmpdir"
 )
 
 // Interleave short appends, long appends and other writes on a zero-filled file. The content must
@@ -25,7 +26,7 @@ func TestAppendsReadBack(t *testing.T) {
 }
 
 func appendsReadBack(t *testing.T, queue uring.Queue) {
-	path := filepath.Join(t.TempDir(), "f")
+	path := filepath.Join(tmpdir.OnDisk(t), "f")
 	f, err := osFS{}.create(path)
 	if err != nil {
 		t.Fatal(err)
@@ -84,7 +85,7 @@ func appendsReadBack(t *testing.T, queue uring.Queue) {
 
 // Without O_DIRECT, appends fall back to buffered writes and a sync.
 func TestAppendsWithoutDirectIO(t *testing.T) {
-	f, err := osFS{}.create(filepath.Join(t.TempDir(), "f"))
+	f, err := osFS{}.create(filepath.Join(tmpdir.OnDisk(t), "f"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +104,7 @@ func TestAppendsWithoutDirectIO(t *testing.T) {
 
 // Asynchronous writes complete in order and are visible after Sync or Close.
 func TestAsyncWritesStayInOrder(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "f")
+	path := filepath.Join(tmpdir.OnDisk(t), "f")
 	f, err := osFS{}.create(path)
 	check(t, err)
 	b := make([]byte, 1)
@@ -151,7 +152,7 @@ func TestLargeAppendsNeedNoZeroes(t *testing.T) {
 	var filled atomic.Int32
 	o := smallSegments()
 	o.disk, o.size = fillCounter{filled: &filled}, 4*largeAppend
-	path := filepath.Join(t.TempDir(), "log")
+	path := filepath.Join(tmpdir.OnDisk(t), "log")
 	s, err := createSegments(path, "uuid", o)
 	check(t, err)
 	var sizes []int
@@ -219,7 +220,7 @@ func TestOnlyTheNewestSegmentKeepsABuffer(t *testing.T) {
 // Large appends reuse the previous segment's buffer, whose old contents never reach the file.
 func TestDirectBufferIsReused(t *testing.T) {
 	const size, segments = 1 << 20, 40
-	dir, reused := t.TempDir(), 0
+	dir, reused := tmpdir.OnDisk(t), 0
 	var last *byte
 	for i := range segments {
 		f, err := osFS{}.create(filepath.Join(dir, "f"))

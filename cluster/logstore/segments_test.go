@@ -11,11 +11,12 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/tests/support/tier"
+	"github.com/raftkv/raftkv/tests/support/tmpdir"
 )
 
 func newSegments(t *testing.T, o segmentOptions) (*Segments, string) {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "log")
+	path := filepath.Join(tmpdir.OnDisk(t), "log")
 	s, err := createSegments(path, uuid, o)
 	check(t, err)
 	t.Cleanup(func() { s.Close() })

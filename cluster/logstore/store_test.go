@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
@@ -120,7 +121,8 @@ func TestSegmentsInUse(t *testing.T) {
 	}
 	read := func(dir, uuid string, _ ...Option) (Store, error) { return Segmented.Read(dir, uuid) }
 	for what, open := range map[string]func(string, string, ...Option) (Store, error){"open": Segmented.Open, "create": Segmented.Create, "read": read} {
-		_, err := open(dir, uuid)
+		var err error
+		synctest.Test(t, func(*testing.T) { _, err = open(dir, uuid) }) // it waits for lockTimeout
 		if !errors.Is(err, ErrInUse) {
 			t.Errorf("%s while another process holds it: %v, want ErrInUse", what, err)
 		}

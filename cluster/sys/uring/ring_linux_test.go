@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/support/tmpdir"
 )
 
 func open(t *testing.T) (*Ring, *os.File) {
@@ -17,7 +19,7 @@ func open(t *testing.T) (*Ring, *os.File) {
 	if err != nil {
 		t.Fatalf("this test needs a system that allows io_uring: %v", err)
 	}
-	f, err := os.Create(filepath.Join(t.TempDir(), "f"))
+	f, err := os.Create(filepath.Join(tmpdir.OnDisk(t), "f"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,12 +11,14 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/support/tmpdir"
 )
 
 func openWorker(t *testing.T) (Queue, *os.File) {
 	t.Helper()
 	q := OpenWorker()
-	f, err := os.Create(filepath.Join(t.TempDir(), "f"))
+	f, err := os.Create(filepath.Join(tmpdir.OnDisk(t), "f"))
 	if q == nil || err != nil {
 		t.Fatalf("worker %v, error %v", q, err)
 	}
