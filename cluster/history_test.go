@@ -68,7 +68,7 @@ func (f *forkedTrio) checkFound(t *testing.T) {
 }
 
 // The lengths of the two lists are coprime, so 4 cases use every value, and 12 use every combination.
-func TestForkIsFound(t *testing.T) {
+func TestThirdVoterFindsFork(t *testing.T) {
 	t.Parallel()
 	for n := range tier.Size(4, 12) {
 		terms, compacts := []int{-2, 0, 2}[n%3], []string{"neither", "the third voter", "the leader", "both"}[n%4]

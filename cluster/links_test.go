@@ -84,7 +84,7 @@ func (w *world) carry(dst, src net.Conn, isCut func() bool) {
 		data []byte // nil for the end of the stream
 		due  time.Time
 	}
-	packets := make(chan packet, 4096)
+	packets := make(chan *packet, 4096)
 	wait := func(d time.Duration) {
 		select {
 		case <-time.After(d):
@@ -96,10 +96,10 @@ func (w *world) carry(dst, src net.Conn, isCut func() bool) {
 		for buf := make([]byte, 64<<10); ; {
 			n, err := src.Read(buf)
 			if err != nil {
-				packets <- packet{nil, time.Now().Add(w.oneWay())}
+				packets <- &packet{nil, time.Now().Add(w.oneWay())}
 				return
 			}
-			packets <- packet{slices.Clone(buf[:n]), time.Now().Add(w.oneWay())}
+			packets <- &packet{slices.Clone(buf[:n]), time.Now().Add(w.oneWay())}
 		}
 	}()
 	go func() {

@@ -328,7 +328,7 @@ func (simTap) Oldest() uint64                              { return math.MaxUint
 // simLogger returns a logger that shows simulated time. A failed test prints its last lines.
 func simLogger(t *testing.T, id string, lines int) *slog.Logger {
 	var w io.Writer = os.Stderr
-	if !testing.Verbose() || *seedCount > 1 {
+	if !printsLogs() || *seedCount > 1 {
 		w = keepLines(t, id, lines)
 	}
 	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {

@@ -219,11 +219,18 @@ func (s *simulation) drawPermanentFaults() {
 // runPermanentFaults heals the core, calls inject, and checks what the clients see afterward. It returns
 // the longest time for which writes failed through a member of the core.
 func (s *simulation) runPermanentFaults(inject func()) (outage time.Duration) {
+	return s.runPhase(inject, func() bool { return false })
+}
+
+// runPhase implements runPermanentFaults. The phase ends early if done reports true.
+func (s *simulation) runPhase(inject func(), done func() bool) (outage time.Duration) {
 	s.heal(func(e *effect) bool { return e.within(s.core) })
 	healed := time.Now()
 	s.log.Info("the core is healthy", "faults", s.permanentKinds())
 	inject()
-	time.Sleep(time.Until(healed.Add(permanentPhase)))
+	for end := healed.Add(permanentPhase); time.Now().Before(end) && !done(); {
+		time.Sleep(min(time.Until(end), 500*ms))
+	}
 	for _, n := range s.core {
 		for _, write := range []bool{true, false} {
 			from, length := s.clients.longestOutage(n, write, healed)

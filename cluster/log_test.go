@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"flag"
 	"io"
 	"os"
 	"sync"
@@ -18,11 +19,14 @@ type logTail struct {
 // keepLog returns the writer for a node's log. If the test fails, it prints the end of
 // the log; with -v, it prints everything at once.
 func keepLog(t testing.TB, id string) io.Writer {
-	if testing.Verbose() {
+	if printsLogs() {
 		return os.Stderr
 	}
-	return keepLines(t, id, 15)
+	return keepLines(t, id, 30)
 }
+
+// printsLogs reports whether the tests run with -v. Unlike testing.Verbose, it is false for -json, which make test uses.
+func printsLogs() bool { return flag.Lookup("test.v").Value.String() == "true" }
 
 // keepLines returns a writer whose last lines are printed if the test fails.
 func keepLines(t testing.TB, id string, limit int) io.Writer {

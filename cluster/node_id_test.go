@@ -82,8 +82,8 @@ func testIDOfRemovedNodeIsSpent(t *testing.T) {
 // From feature.ReusedNodeIDs on, a node that lost its disk can rejoin under its ID as a new
 // incarnation. A member that was down meanwhile accepts the new incarnation, and the old directory
 // can never return.
-func TestNodeReturnsWithoutItsDisk(t *testing.T) { simulate(t, testNodeReturnsWithoutItsDisk) }
-func testNodeReturnsWithoutItsDisk(t *testing.T) {
+func TestMemberReturnsEmpty(t *testing.T) { simulate(t, testMemberReturnsEmpty) }
+func testMemberReturnsEmpty(t *testing.T) {
 	nodes := trio(t)
 	n4 := newNode(t, "n4")
 	n4.run(t, "n4")

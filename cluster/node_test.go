@@ -197,8 +197,8 @@ func testLeave(t *testing.T) {
 	}
 }
 
-func TestFailover(t *testing.T) { simulate(t, testFailover) }
-func testFailover(t *testing.T) {
+func TestFailoverKeepsWrites(t *testing.T) { simulate(t, testFailoverKeepsWrites) }
+func testFailoverKeepsWrites(t *testing.T) {
 	nodes := trio(t)
 	for i := range 20 {
 		nodes[0].write(t, fmt.Sprintf("SET k%d v", i))

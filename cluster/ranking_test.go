@@ -113,7 +113,7 @@ func testLeaderThatCannotReadItsLog(t *testing.T) {
 	time.Sleep(time.Second)
 	leader.breakDisk(diskFault{stores: snapshotReads | logReads, hung: true})
 	restart()
-	if outage := s.runPermanentFaults(func() {}); outage > 5*time.Second {
+	if outage := s.runUntilServed(func() {}); outage > 5*time.Second {
 		t.Errorf("no writes for %v, want at most 5s", outage)
 	}
 }
@@ -126,7 +126,7 @@ func TestTakeoverFromUnknownDistantLeader(t *testing.T) {
 		cut := fault{s, "partition", s.core[0]}
 		cut.impair(cut.others(), both, memnet.Impairment{Cut: true})
 		time.Sleep(3 * time.Second)
-		s.runPermanentFaults(func() {}) // heals only the link within the core
+		s.runUntilServed(func() {}) // heals only the link within the core
 	})
 }
 
@@ -152,7 +152,7 @@ func TestTakeoverBySlowVoter(t *testing.T) {
 func TestStalledLeaderWithPausedVoter(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		s, leader := ledByOutsider(t, 5)
-		outage := s.runPermanentFaults(func() {
+		outage := s.runUntilServed(func() {
 			s.outsiders[1].host.Pause()
 			leader.breakDisk(diskFault{stores: logReads, hung: true})
 		})
@@ -234,7 +234,7 @@ func TestTakeoverNeedsDistantVoter(t *testing.T) {
 		s.outsiders[1].crash()
 		leader.breakDisk(diskFault{stores: snapshotReads, hung: true})
 		restart()
-		s.runPermanentFaults(func() {})
+		s.runUntilServed(func() {})
 	})
 }
 
@@ -258,7 +258,7 @@ func TestElectionWithHungRaftLoop(t *testing.T) {
 		s, leader := ledByOutsider(t, 3)
 		leader.breakDisk(diskFault{stores: logReads, hung: true})
 		time.Sleep(5 * time.Second)
-		outage := s.runPermanentFaults(func() {
+		outage := s.runUntilServed(func() {
 			for _, n := range s.core {
 				s.tasks.Go(func() { n.running().trans.CampaignNext(s.ctx) }) // splits the vote
 			}

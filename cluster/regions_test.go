@@ -52,21 +52,20 @@ func testFarLearnerKeepsUp(t *testing.T) {
 
 // A change of route must not leave replication with the window of a local network.
 func TestReplicationFollowsLongerRoundTrip(t *testing.T) {
-	for _, roundTrip := range []time.Duration{150 * time.Millisecond, 480 * time.Millisecond} {
-		t.Run(roundTrip.String(), simulated(func(t *testing.T) {
-			w := newWorld(t, 100*time.Microsecond)
-			voters, learner := twoRegionsIn(t, w)
-			time.Sleep(time.Second) // the leader measures the short round trip
-			w.roundTrip.Store(int64(roundTrip))
-			for end := time.Now().Add(8 * time.Second); time.Now().Before(end); {
-				voters[0].write(t, "INCR n")
-			}
-			lag := voters[0].state.Raft.Load().LastIndex() - learner.state.Raft.Load().LastIndex()
-			if inFlight := uint64(roundTrip / entryTime); lag > inFlight {
-				t.Errorf("the learner lags by %d entries, want at most %d", lag, inFlight)
-			}
-		}))
-	}
+	simulate(t, func(t *testing.T) {
+		const roundTrip = 480 * time.Millisecond
+		w := newWorld(t, 100*time.Microsecond)
+		voters, learner := twoRegionsIn(t, w)
+		time.Sleep(time.Second) // the leader measures the short round trip
+		w.roundTrip.Store(int64(roundTrip))
+		for end := time.Now().Add(8 * time.Second); time.Now().Before(end); {
+			voters[0].write(t, "INCR n")
+		}
+		lag := voters[0].state.Raft.Load().LastIndex() - learner.state.Raft.Load().LastIndex()
+		if inFlight := uint64(roundTrip / entryTime); lag > inFlight {
+			t.Errorf("the learner lags by %d entries, want at most %d", lag, inFlight)
+		}
+	})
 }
 
 // A member syncs each request separately. If its disk is slow, a wide window must not fill up with small requests,

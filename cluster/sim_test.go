@@ -24,20 +24,22 @@ func TestMain(m *testing.M) {
 	uring.SetMode(uring.NoQueues)
 	// The timers of a bubble share one race context, and the race detector crashes if two threads use it
 	// at once (golang/go#78156). It finds races on one thread too, because it checks synchronization.
-	if raceDetector {
+	// On a small machine, other packages keep the cores busy, and waking a second thread takes a fifth of the CPU time.
+	if raceDetector || runtime.NumCPU() <= tier.Size(2, 0) {
 		runtime.GOMAXPROCS(1)
 	}
+	heapPadding = make([]byte, 128<<20)
 	goleak.VerifyTestMain(m)
 }
+
+// heapPadding makes the garbage collector run less often. Its pages are never touched.
+var heapPadding []byte
 
 // network connects the nodes of all tests. No two nodes get the same address.
 var network memnet.Network
 
-// Every new node writes two log segments and a ballast file, so the quick tier keeps them small.
-var (
-	testSegmentSize = tier.Size[int64](256<<10, 16<<20)
-	testBallast     = tier.Size[int64](4<<10, 4<<20)
-)
+// Every new node writes two log segments and a ballast file, so the tests keep them small.
+const testSegmentSize, testBallast int64 = 256 << 10, 4 << 10
 
 // entryTime is the simulated time that a leader spends on each entry. If entries took no time, a
 // client that writes without pause would keep the clock from ever advancing.

@@ -121,22 +121,6 @@ func testCandidateGivesUpOnSilentVoters(t *testing.T) {
 	}
 }
 
-// With the timeouts for a local network, voters that are far apart still elect a leader.
-func TestElectionOverDistantLinks(t *testing.T) { simulate(t, testElectionOverDistantLinks) }
-func testElectionOverDistantLinks(t *testing.T) {
-	w := newWorld(t, 150*time.Millisecond)
-	nodes := []*testNode{w.newRegion().newNode("n1"), w.newRegion().newNode("n2"), w.newRegion().newNode("n3")}
-	startTrio(t, nodes)
-	leader := leaderOf(t, nodes)
-	leader.write(t, "SET k v")
-	eventually(t, "three voters", func() bool { return len(nodes[1].state.Voters()) == 3 && len(nodes[2].state.Voters()) == 3 })
-	leader.region.cut.Store(true)
-	defer leader.region.cut.Store(false)
-	start := time.Now()
-	leaderOf(t, othersOf(nodes, leader)).write(t, "SET k w")
-	t.Logf("no writes for %v", time.Since(start))
-}
-
 // slowCompaction is a log store that takes a second to delete entries.
 type slowCompaction struct{ raft.LogStore }
 

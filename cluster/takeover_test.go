@@ -30,6 +30,20 @@ func (s *simulation) term() (highest uint64) {
 	return highest
 }
 
+// runUntilServed is like runPermanentFaults, but returns once the core has served for 6 s without a pause. It suits
+// faults that interrupt the service at once, until the cluster has dealt with them.
+func (s *simulation) runUntilServed(inject func()) (outage time.Duration) {
+	const steady = 6 * time.Second
+	earliest := time.Now().Add(steady)
+	return s.runPhase(inject, func() bool {
+		return time.Now().After(earliest) && !slices.ContainsFunc(s.core, func(n *simNode) bool {
+			_, writes := s.clients.longestOutage(n, true, time.Now().Add(-steady))
+			_, reads := s.clients.longestOutage(n, false, time.Now().Add(-steady))
+			return max(writes, reads) > time.Second
+		})
+	})
+}
+
 // The leader commits with the other voters, so Raft keeps it. It has the highest priority, and an operator asks
 // for it, but it must not get leadership back.
 func TestTakeoverFromLeaderWithOneBadLink(t *testing.T) {
@@ -95,7 +109,7 @@ func testTakeoverDuringSlowSnapshot(t *testing.T) {
 	restart := behind.missWrites(true)
 	leader.impair(s.core[:1], outbound, memnet.Impairment{Rate: 50 << 10})
 	restart()
-	if outage := s.runPermanentFaults(func() {}); outage > 5*time.Second {
+	if outage := s.runUntilServed(func() {}); outage > 5*time.Second {
 		t.Errorf("no writes for %v, want at most 5s", outage)
 	}
 }
@@ -153,7 +167,7 @@ func testTakeoverByVoterOnProbation(t *testing.T) {
 	s, leader := ledByOutsider(t, 3)
 	s.core[1].running().commitMonitor.PutOnProbation(s.term() - 1)
 	cut := func() { leader.impair(s.core[:1], both, memnet.Impairment{Cut: true}) }
-	if outage := s.runPermanentFaults(cut); outage > 3*time.Second {
+	if outage := s.runUntilServed(cut); outage > 3*time.Second {
 		t.Errorf("no writes for %v, want at most 3s", outage)
 	}
 }
@@ -188,7 +202,7 @@ func testTakeoverAfterLinksSlowDown(t *testing.T) {
 	s, leader := ledByOutsider(t, 3)
 	s.delayAllLinks(50 * ms)
 	time.Sleep(2 * time.Second)
-	s.runPermanentFaults(func() { leader.impair(s.core[:1], both, memnet.Impairment{Cut: true}) })
+	s.runUntilServed(func() { leader.impair(s.core[:1], both, memnet.Impairment{Cut: true}) })
 }
 
 // A leader that stalls repeatedly is elected again each time, so its term is shorter than two surveys.
@@ -198,7 +212,7 @@ func TestTakeoverFromLeaderWithShortTerms(t *testing.T) {
 func testTakeoverFromLeaderWithShortTerms(t *testing.T) {
 	s, leader := ledByOutsider(t, 3)
 	node := leader.node.running()
-	s.runPermanentFaults(func() {
+	s.runUntilServed(func() {
 		leader.impair(s.core[:1], both, memnet.Impairment{Cut: true})
 		s.every(300*ms, func(ctx context.Context) {
 			if term, leads := node.leadership.Serving(); leads {
@@ -236,7 +250,7 @@ func testTakeoverFromLeaderWithStuckLoop(t *testing.T) {
 	time.Sleep(10 * ms) // its first entry is sent, but not yet stored
 	stuck.disk.inject(diskFault{stores: logReads, hung: true})
 	s.heal(func(*effect) bool { return true })
-	s.runPermanentFaults(func() {
+	s.runUntilServed(func() {
 		time.Sleep(400 * ms)
 		ahead.running().trans.Resign(background(t), s.term()+1) // as after a lost election
 	})

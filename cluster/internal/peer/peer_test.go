@@ -10,9 +10,9 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 )
 
-func TestLiveness(t *testing.T) { synctest.Test(t, testLiveness) }
+func TestLivenessCache(t *testing.T) { synctest.Test(t, testLivenessCache) }
 
-func testLiveness(t *testing.T) {
+func testLivenessCache(t *testing.T) {
 	var l Liveness
 	want := func(when string, want bool) {
 		t.Helper()
