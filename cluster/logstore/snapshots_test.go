@@ -401,3 +401,25 @@ func TestSnapshotWriteFails(t *testing.T) {
 		t.Errorf("left: %v", left)
 	}
 }
+
+// Close syncs the file after it has written the trailer, and publishes nothing if that fails. A pipe stands in for the
+// file, because it accepts writes but cannot be synced. The snapshot is empty, so no block is synced earlier.
+func TestSnapshotTrailerIsSynced(t *testing.T) {
+	dir := t.TempDir()
+	k := create(t, openSnapshots(t, dir, 1), 1, 1).(*sink)
+	r, w, err := os.Pipe()
+	check(t, err)
+	defer r.Close()
+	check(t, k.file.Close())
+	k.file = w
+	err = k.Close()
+	if pathErr, ok := errors.AsType[*os.PathError](err); !ok || pathErr.Op != "sync" {
+		t.Fatalf("Close: got %v, want the error of the sync", err)
+	}
+	if written, err := io.ReadAll(r); err != nil || len(written) != trailerSize {
+		t.Errorf("before the sync: got %d bytes, %v, want the %d of the trailer", len(written), err, trailerSize)
+	}
+	if left := names(t, dir); left != nil {
+		t.Errorf("left: %v", left)
+	}
+}
