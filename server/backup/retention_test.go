@@ -34,3 +34,16 @@ func TestSmallBackupsDoNotDisplaceLargeOnes(t *testing.T) {
 		}
 	}
 }
+
+// The backups have equal sizes, since a much larger backup is kept for its size alone.
+func TestFutureBackupsDoNotDisplaceValidOnes(t *testing.T) {
+	dir, names := t.TempDir(), expand("1000-a", "1100-a", "1200-a", "2200-b", "2300-b")
+	for _, name := range names {
+		must(t, os.WriteFile(filepath.Join(dir, name), make([]byte, 100), 0o600))
+	}
+	s, _ := newSchedule(t, "a", dir)
+	must(t, s.prune(t.Context(), names[2]))
+	if got, _ := s.Store.List(t.Context(), ""); !slices.Equal(got, names[1:]) {
+		t.Errorf("got %q, want %q", got, names[1:])
+	}
+}
