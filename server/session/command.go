@@ -1,12 +1,13 @@
 package session
 
 import (
+	"slices"
+
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/fieldset"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/users"
-	"slices"
 )
 
 // A Command is a session command: it concerns the connection, the server or the cluster rather than

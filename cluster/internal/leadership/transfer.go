@@ -131,7 +131,7 @@ func (t *Transferer) checkTarget(ctx context.Context, id string) error {
 		case target.Isolated:
 			obstacle = "cannot connect to a majority of the voters"
 		case t.badLinks.judge(id, t.Surveyor.Survey(ctx).WorstLink(id)) == ranking.Bad:
-			obstacle = "has a bad link to another voter; check for lost or slow packets"
+			obstacle = "has a bad link to another voter, or had one in the last minute; check for lost or slow packets"
 		default:
 			return nil
 		}
