@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftkv/raftkv/tests/internal/attack"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/executable"
 )
 
 // fullEnv selects the large sizes.
@@ -180,7 +181,7 @@ func wrapper(t *testing.T, descriptors int) string {
 		run = "setpriv --bounding-set=-sys_resource " + run
 	}
 	script := fmt.Sprintf("#!/bin/sh\nulimit -n %d || exit 1\nexec %s \"$@\"\n", descriptors, run)
-	proc.Must(t, os.WriteFile(path, []byte(script), 0o755))
+	proc.Must(t, executable.Write(path, script))
 	return path
 }
 

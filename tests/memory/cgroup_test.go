@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftkv/raftkv/tests/internal/cgroup"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/executable"
 	"github.com/raftkv/raftkv/tests/support/tmpdir"
 )
 
@@ -52,7 +53,7 @@ func limitedNode(t *testing.T, id string, limit int64, flags ...string) *proc.No
 	}
 	n.Binary = filepath.Join(t.TempDir(), "raftkv")
 	script := fmt.Sprintf("#!/bin/sh\necho $$ > '%s/cgroup.procs' && exec '%s' \"$@\"\n", group, proc.Build(t))
-	proc.Must(t, os.WriteFile(n.Binary, []byte(script), 0o700))
+	proc.Must(t, executable.Write(n.Binary, script))
 	return n
 }
 

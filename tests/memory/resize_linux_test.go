@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/executable"
 )
 
 // A node follows memory.high while it runs. In a mount namespace of its own, it sees a cgroup that
@@ -18,7 +19,7 @@ func TestLimitFollowsMemoryHigh(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	write := func(name string, text any) {
-		proc.Must(t, os.WriteFile(filepath.Join(dir, "new"), fmt.Appendln(nil, text), 0o700))
+		proc.Must(t, executable.Write(filepath.Join(dir, "new"), fmt.Sprintln(text)))
 		proc.Must(t, os.Rename(filepath.Join(dir, "new"), filepath.Join(dir, name)))
 	}
 	write("cgroup", "0::/")

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/executable"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
@@ -133,10 +134,7 @@ func (p *project) createOriginal(s service) *instance {
 		scripts[name+"-cli"] = "#!/bin/sh\nexec /opt/bin/redis-cli \"$@\"\n"
 	}
 	for name, text := range scripts {
-		syscall.ForkLock.RLock() // a child that inherited the open file would make it unexecutable
-		err := os.WriteFile(filepath.Join(bin, name), []byte(text), 0o755)
-		syscall.ForkLock.RUnlock()
-		proc.Must(t, err)
+		proc.Must(t, executable.Write(filepath.Join(bin, name), text))
 	}
 	mounts := hostLibraries()
 	mounts["/opt"], mounts["/usr/local/bin"] = filepath.Dir(filepath.Dir(server.Path)), bin

@@ -6,13 +6,13 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/executable"
 )
 
 const (
@@ -72,7 +72,7 @@ func insideNamespace(t *testing.T) string {
 	}
 	path := filepath.Join(t.TempDir(), "raftkv")
 	inner := fmt.Sprintf(`ip link set lo up && ip address add %s/32 dev lo && exec %s "$@"`, outside, proc.Build(t))
-	proc.Must(t, os.WriteFile(path, []byte("#!/bin/sh\nexec unshare -n sh -c '"+inner+"' raftkv \"$@\"\n"), 0o755))
+	proc.Must(t, executable.Write(path, "#!/bin/sh\nexec unshare -n sh -c '"+inner+"' raftkv \"$@\"\n"))
 	return path
 }
 

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/executable"
 )
 
 // TestStrictUmask runs a node and the tools that write files with the umask 077, and checks everything that they leave
@@ -23,7 +24,7 @@ func TestStrictUmask(t *testing.T) {
 	in := func(name string) string { return filepath.Join(dir, name) }
 	for _, name := range []string{"raftkv", "redis-cli"} {
 		proc.Must(t, os.Symlink(proc.Build(t), filepath.Join(bin, name)))
-		proc.Must(t, os.WriteFile(filepath.Join(bin, "strict-"+name), []byte("#!/bin/sh\numask 077\nexec '"+filepath.Join(bin, name)+"' \"$@\"\n"), 0o700))
+		proc.Must(t, executable.Write(filepath.Join(bin, "strict-"+name), "#!/bin/sh\numask 077\nexec '"+filepath.Join(bin, name)+"' \"$@\"\n"))
 	}
 	run := func(command string) {
 		t.Helper()

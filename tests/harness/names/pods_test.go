@@ -10,11 +10,11 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/executable"
 )
 
 func TestMain(m *testing.M) { os.Exit(network.Main(func() int { return proc.Main(m) })) }
@@ -68,10 +68,7 @@ func newPods(t *testing.T, count int, named bool, join string) (pods []*pod, c *
 		p.Binary = filepath.Join(dir, "pod")
 		p.Env = []string{"GODEBUG=netdns=go", "POD_CONF=" + conf, "POD_PROGRAM=" + proc.Build(t)}
 		const script = "#!/bin/sh\n" + `exec unshare -m sh -c 'mount --bind "$POD_CONF" /etc/resolv.conf && exec "$POD_PROGRAM" "$@"' raftkv "$@"` + "\n"
-		syscall.ForkLock.RLock() // a child that inherited the open file would make it unexecutable
-		err := os.WriteFile(p.Binary, []byte(script), 0o700)
-		syscall.ForkLock.RUnlock()
-		proc.Must(t, err)
+		proc.Must(t, executable.Write(p.Binary, script))
 		pods = append(pods, p)
 		c.Add(p.Node)
 	}

@@ -2,11 +2,12 @@ package example
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/raftkv/raftkv/tests/support/executable"
 )
 
 // Ports holds the first of four consecutive free ports for each protocol. They replace the ports
@@ -93,7 +94,7 @@ exec %s -e "$@"`, p.RESP, programs.RedisCLI),
 		"make": fmt.Sprintf(`%s -s -n -C %s "$@" PORT=%d HTTP_PORT=%d RAFT_PORT=%d | sed '/ build /d' > make.sh
 exec sh make.sh`, programs.Make, programs.Module, p.RESP, p.HTTP, p.Raft),
 	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+script+"\n"), 0o755); err != nil {
+		if err := executable.Write(filepath.Join(dir, name), "#!/bin/sh\n"+script+"\n"); err != nil {
 			return err
 		}
 	}
