@@ -81,9 +81,9 @@ func TestUsersDuringUpgrade(t *testing.T) {
 	awaitVersions(t, nodes, newest, newest)
 	nodes[0].MustDo("ACL", "SETUSER", "app", "-monitor", "+script|kill", "(+subscribe)")
 	usersWork("after the upgrade", "app", "new0", "new1", "new2")
-	nodes[0].Term()
-	nodes[0].Start().WaitReady(proc.Timeout)
 	for _, n := range nodes {
+		n.Term()
+		n.Start().WaitReady(proc.Timeout)
 		if list := fmt.Sprint(n.MustDo("ACL", "LIST")); !strings.Contains(list, "-monitor +script|kill (resetchannels -@all +subscribe)") {
 			t.Errorf("%s has lost rules: %s", n.ID, list)
 		}

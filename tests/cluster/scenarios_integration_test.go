@@ -82,6 +82,11 @@ func TestSentinelPort(t *testing.T) {
 		testSentinelMatchesRedis, testSentinelClientsFindReplicas, testFormerMasterServesItsSentinelClients, testSentinelClients)
 }
 
+func TestSentinelPortAnnouncesForwardingPort(t *testing.T) {
+	t.Parallel()
+	testSentinelClients(t, startMultiPortCluster(t, "forward", "sentinel"))
+}
+
 func TestForwardingPort(t *testing.T) {
 	t.Parallel()
 	proc.RunScenarios(t, startMultiPortCluster(t, "forward", "outside"), nil, testRueidisOnExtraPorts, testSentinelClientsFindReplicas)

@@ -30,6 +30,13 @@ type step struct {
 	want []string
 }
 
+// quiet is set in the timing tier.
+var quiet bool
+
+// diskMayBeSlow reports whether the machine can cause a slow disk. A node that is descheduled during a sync finds its
+// disk slow, even if that is in memory.
+func (c *cluster) diskMayBeSlow() bool { return !quiet || c.sharesDisk }
+
 func TestAlerts(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, startPrometheus(t), false)
@@ -79,8 +86,7 @@ func (c *cluster) awaitAlerts(want ...string) {
 				member = "victim"
 			}
 			id := strings.Join(strings.Fields(name+" "+a.Labels["raftkv_group"]+" "+member), " ")
-			// A node that is descheduled during a sync finds its disk slow, even if that is in memory.
-			if (name == "RaftKVDiskSlow" || name == "RaftKVDiskAlmostFull" && c.sharesDisk) && !slices.Contains(want, id) {
+			if (name == "RaftKVDiskSlow" && c.diskMayBeSlow() || name == "RaftKVDiskAlmostFull" && c.sharesDisk) && !slices.Contains(want, id) {
 				continue
 			}
 			got = append(got, strings.TrimSuffix(id+" "+a.State, " firing"))

@@ -97,7 +97,7 @@ func showsVerdict(verdict string, codes ...string) func(*cluster) {
 			}
 		}
 		expr := exprs["Verdict"] + " == " + verdict
-		if verdict == "0" { // a busy machine may slow down a disk
+		if verdict == "0" && c.diskMayBeSlow() {
 			expr += " or " + exprs["Verdict"] + c.expand(` == 1 and on () raftkv_cluster_finding{raftkv_cluster="$cluster", code="disk-slow"}`)
 		}
 		c.prometheus.await(c.t, expr)
@@ -105,7 +105,7 @@ func showsVerdict(verdict string, codes ...string) func(*cluster) {
 			samples, err := c.prometheus.query(exprs["Findings"])
 			var got []string
 			for _, s := range samples {
-				if code := s.Metric["code"]; code != "disk-slow" && !(c.sharesDisk && strings.HasPrefix(code, "disk-")) {
+				if code := s.Metric["code"]; !(code == "disk-slow" && c.diskMayBeSlow()) && !(c.sharesDisk && strings.HasPrefix(code, "disk-")) {
 					got = append(got, code)
 				}
 			}

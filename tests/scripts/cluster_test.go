@@ -30,7 +30,7 @@ type threeNodes struct {
 	down   *proc.Node // killed node awaiting restart
 }
 
-// startThreeNodes starts a cluster  that allows DEBUG.
+// startThreeNodes starts a cluster that allows DEBUG.
 func startThreeNodes(t *testing.T, flags ...string) *proc.Cluster {
 	return proc.StartCluster(t, 3, append(flags, "--enable-debug-command", "yes")...)
 }

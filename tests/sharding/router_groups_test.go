@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -108,6 +109,7 @@ func (c *counters) increment() error {
 }
 
 func testRouterLeavesFollowersThatRefuseSessions(t *testing.T, s *proc.Sharded) {
+	newRelayed(t, s).findRelay(dialPlain(t, s.Home.Nodes[0])) // an earlier failover may have sent the router to the leader
 	g2 := s.Groups["g2"]
 	for _, n := range g2.Nodes {
 		if n != g2.Leader() {
@@ -135,16 +137,16 @@ func TestRouterWithAGroupDown(t *testing.T) {
 	c.do("GET {g2}a; SLOWLOG RESET; MSET {g2}a 1 {home}b 1; SET {home}b 2", "CLUSTERDOWN…; OK; CLUSTERDOWN…; CLUSTERDOWN…")
 	c.do("GET {home}b", "nil")
 
-	// Once the outage is known, no command waits for the group. A stall may delay some rounds, but not all.
-	fastest := wait
+	// Once the outage is known, no command waits for the group. A stall may delay some rounds, but not most.
+	var rounds []time.Duration
 	for range 10 {
 		start := time.Now()
 		c.do("GET {g2}a; GET {home}a", "CLUSTERDOWN…; 2")
 		c.do("BLPOP {g2}q 0", "CLUSTERDOWN…")
-		fastest = min(fastest, time.Since(start))
+		rounds = append(rounds, time.Since(start))
 	}
-	if fastest > wait/2 {
-		t.Errorf("the fastest round took %v", fastest)
+	if slices.Sort(rounds); rounds[len(rounds)/2] > wait/2 {
+		t.Errorf("the rounds took %v", rounds)
 	}
 	c.do("FLUSHALL; SET {home}b 1", "…; CLUSTERDOWN…")
 }

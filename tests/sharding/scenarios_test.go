@@ -101,7 +101,8 @@ func TestRouterThroughFollowers(t *testing.T) {
 	s.Add("g2", 3)
 	s.Move(resp.Slot("g2"), resp.Slot("g2"), "g2")
 	proc.RunScenarios(t, s, s.Reset,
-		testStoppedChainKeepsItsNode, // these two need a router that has not yet fallen back on the leader
+		// The first two scenarios need a router that has not yet fallen back on the leader.
+		testStoppedChainKeepsItsNode,
 		testRoutedSubscriberOutlastsAFailover,
 		testRoutedUnknownDoesNotOverwriteLaterWrites,
 		testRoutedUnknownIsNotForwardedAgain,

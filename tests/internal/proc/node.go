@@ -97,9 +97,11 @@ func (n *Node) start(extra []string) error {
 }
 
 // Environ returns the test's environment without RAFTKV_ variables, because a node rejects unknown
-// settings.
+// settings. It also omits TMPDIR, so that large temporary files go where they do by default.
 func Environ() []string {
-	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "RAFTKV_") })
+	return slices.DeleteFunc(os.Environ(), func(v string) bool {
+		return strings.HasPrefix(v, "RAFTKV_") || strings.HasPrefix(v, "TMPDIR=")
+	})
 }
 
 // Kill sends SIGKILL and waits for the process to exit. It is a no-op if the node is not running.
