@@ -4,6 +4,7 @@
 package proc
 
 import (
+	"crypto/sha256"
 	"flag"
 	"fmt"
 	"io/fs"
@@ -101,9 +102,14 @@ func lazy(env string, build func() (string, error)) func(testing.TB) string {
 }
 
 // Binary builds the binary with the given build tag, which may be empty, and returns its path. All
-// test processes share the file; go build relinks it only if the source has changed.
+// test processes share the file. Even a go build that has nothing to do takes seconds, so it runs only
+// if the source has changed.
 func Binary(tag string) (string, error) {
-	root, err := NoteSources()
+	root, err := repo.Root()
+	if err != nil {
+		return "", err
+	}
+	source, err := fingerprint(root)
 	if err != nil {
 		return "", err
 	}
@@ -113,12 +119,18 @@ func Binary(tag string) (string, error) {
 		return "", err
 	}
 	defer unlock()
-	path := filepath.Join(dir, "raftkv")
+	path, builtFrom := filepath.Join(dir, "raftkv"), filepath.Join(dir, "fingerprint")
+	if last, _ := os.ReadFile(builtFrom); string(last) == source {
+		return path, nil
+	}
 	args := []string{"-tags", tag, "-o", path, "./cmd/raftkv"}
 	if tag == "nextversion" {
 		args = append([]string{unoptimized}, args...)
 	}
-	return path, goBuild(root, args...)
+	if err := goBuild(root, args...); err != nil {
+		return "", err
+	}
+	return path, os.WriteFile(builtFrom, []byte(source), 0o644)
 }
 
 // unoptimized shortens a build that shares none of our packages with the other builds.
@@ -162,16 +174,32 @@ func goBuild(dir string, args ...string) error {
 // NoteSources opens all source directories of the binary, and returns the repository's root. go test
 // records which files a test opens, so it does not reuse a cached result after the server changed.
 func NoteSources() (root string, err error) {
-	if root, err = repo.Root(); err != nil {
-		return "", err
+	if root, err = repo.Root(); err == nil {
+		_, err = fingerprint(root)
 	}
-	for _, dir := range []string{"cmd", "cluster", "server", "fsm", "resp"} {
-		err := filepath.WalkDir(filepath.Join(root, dir), func(string, fs.DirEntry, error) error { return nil })
+	return root, err
+}
+
+// fingerprint returns a text that changes whenever the binary's source files or build settings do.
+func fingerprint(root string) (string, error) {
+	sum := sha256.New()
+	fmt.Fprintln(sum, runtime.Version(), os.Getenv("GOFLAGS"), os.Getenv("CGO_ENABLED"))
+	for _, name := range []string{"go.mod", "cmd", "cluster", "server", "fsm", "resp"} {
+		err := filepath.WalkDir(filepath.Join(root, name), func(path string, d fs.DirEntry, err error) error {
+			if err != nil || d.IsDir() || strings.HasSuffix(path, "_test.go") {
+				return err
+			}
+			info, err := d.Info()
+			if err == nil {
+				fmt.Fprintln(sum, path, info.Size(), info.ModTime().UnixNano())
+			}
+			return err
+		})
 		if err != nil {
 			return "", err
 		}
 	}
-	return root, nil
+	return fmt.Sprintf("%x", sum.Sum(nil)), nil
 }
 
 // minParallel is the minimum default for -parallel. Tests with real nodes mostly wait, so go test's
