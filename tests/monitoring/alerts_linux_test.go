@@ -30,7 +30,7 @@ type step struct {
 	want []string
 }
 
-// quiet is set in the timing tier.
+// quiet is set by a test of the timing tier, while no other test runs.
 var quiet bool
 
 // diskMayBeSlow reports whether the machine can cause a slow disk. A node that is descheduled during a sync finds its

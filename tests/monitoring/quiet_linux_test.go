@@ -4,7 +4,9 @@ package monitoring
 
 import "testing"
 
-func init() { quiet = true }
-
 // Only a quiet machine can show that no healthy disk is reported as slow.
-func TestAlertsOnAQuietMachine(t *testing.T) { runScenarios(t, startPrometheus(t), false) }
+func TestAlertsOnAQuietMachine(t *testing.T) {
+	quiet = true
+	defer func() { quiet = false }()
+	runScenarios(t, startPrometheus(t), false)
+}
