@@ -15,7 +15,7 @@ import (
 func TestRunLocalGroups(t *testing.T) {
 	t.Parallel()
 	dir, base := t.TempDir(), ports.Row(t, 24)
-	args := strings.Fields(fmt.Sprint("run-local --port ", base, " --http-port ", base+18, " --raft-port ", ports.Row(t, 6), " --groups"))
+	args := strings.Fields(fmt.Sprint("run-local --network wan --port ", base, " --http-port ", base+18, " --raft-port ", ports.Row(t, 6), " --groups"))
 	const key = "http://127.0.0.1:%d/key/a" // slot 15495, which moves to g2
 	for _, groups := range []string{"1", "2", "2"} {
 		run := start(t, dir, append(args, groups)...)

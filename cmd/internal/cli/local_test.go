@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -30,7 +29,7 @@ func TestRunLocalOnNewPorts(t *testing.T) {
 	for turn := range 2 {
 		base := ports.Row(t, 13) // reserve together, so that the ranges do not overlap
 		resp, web, raft := base, base+3, base+6
-		run := start(t, dir, "run-local", "--port", strconv.Itoa(resp), "--http-port", strconv.Itoa(web), "--raft-port", strconv.Itoa(raft))
+		run := start(t, dir, "run-local", "--network", "wan", "--port", strconv.Itoa(resp), "--http-port", strconv.Itoa(web), "--raft-port", strconv.Itoa(raft))
 		run.waitFor(`(?s)The console is at http://.*Ctrl-C stops all`)
 		printed, _ := run.output()
 		for asked := range 3 {
@@ -42,11 +41,7 @@ func TestRunLocalOnNewPorts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			pollUntil(t, "the cluster has a leader", func() bool { // run-local has short timeouts, so a stall causes an election
-				_, err = plain.Do("SET", "k", "v")
-				return !slices.Contains([]string{"CLUSTERDOWN", "TRYAGAIN", "UNKNOWN"}, client.Code(err))
-			})
-			if err != nil {
+			if _, err := plain.Do("SET", "k", "v"); err != nil {
 				t.Errorf("SET at %s: %v", forward, err)
 			}
 			plain.Close()
@@ -108,7 +103,7 @@ func TestRunLocalPortsInUse(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		args := []string{"run-local", "--data-dir", dir, "--forward-port", "0"}
+		args := []string{"run-local", "--network", "wan", "--data-dir", dir, "--forward-port", "0"}
 		for f, port := range base {
 			args = append(args, f, strconv.Itoa(port))
 		}
@@ -134,7 +129,7 @@ func TestRunLocalNodeFails(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "data", "run", "node2"), []byte("not a directory"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	run := start(t, dir, "run-local", "--port", strconv.Itoa(ports.Row(t, 13)), "--http-port", strconv.Itoa(ports.Row(t, 3)), "--raft-port", strconv.Itoa(ports.Row(t, 3)))
+	run := start(t, dir, "run-local", "--network", "wan", "--port", strconv.Itoa(ports.Row(t, 13)), "--http-port", strconv.Itoa(ports.Row(t, 3)), "--raft-port", strconv.Itoa(ports.Row(t, 3)))
 	code, text := run.wait(waitTimeout)
 	if code != exitError || !strings.Contains(text, "node2 did not start: ") || !strings.Contains(text, "All stopped") || strings.Contains(text, "rm -rf") {
 		t.Errorf("exit code %d:\n%s", code, text)

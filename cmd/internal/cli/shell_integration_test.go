@@ -24,7 +24,7 @@ func TestRunLocal(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	resp, web, raft := ports.Row(t, 13), ports.Row(t, 3), ports.Row(t, 3)
-	flags := []string{"run-local", "--port", strconv.Itoa(resp), "--http-port", strconv.Itoa(web), "--raft-port", strconv.Itoa(raft), "--data-dir", "my data/run"}
+	flags := []string{"run-local", "--network", "wan", "--port", strconv.Itoa(resp), "--http-port", strconv.Itoa(web), "--raft-port", strconv.Itoa(raft), "--data-dir", "my data/run"}
 	url := func(node int) string { return fmt.Sprintf("http://127.0.0.1:%d/key/greeting", web+node-1) }
 
 	run := start(t, dir, flags...)
