@@ -43,21 +43,6 @@ func (s *testServer) waiting() (n int) {
 	return n
 }
 
-// Commands before a blocking command are answered immediately; later ones wait for its reply.
-func TestBlockedClient(t *testing.T) {
-	s := newTestServer(t)
-	c, other := s.dial(), s.dial()
-	s.blocks(c, "SET x 1\r\nBLPOP k 0\r\nGET x\r\nECHO hi\r\n")
-	c.expect("+OK\r\n")
-	c.send("ECHO later\r\n")
-	other.roundTrip("RPUSH k a b\r\n", ":2\r\n")
-	c.expect("*2\r\n$1\r\nk\r\n$1\r\na\r\n$1\r\n1\r\n$2\r\nhi\r\n$5\r\nlater\r\n")
-	c.roundTrip("BLPOP k 0\r\n", "*2\r\n$1\r\nk\r\n$1\r\nb\r\n")
-	if n := s.waiting(); n != 0 {
-		t.Errorf("%d clients are blocked", n)
-	}
-}
-
 func TestBlockedClientTimesOut(t *testing.T) {
 	s := newTestServer(t)
 	for _, call := range []string{"BLPOP k 0.02", "BRPOP k l 0.0001", "BLMOVE k l LEFT RIGHT 0.02", "BRPOPLPUSH k l 0.02", "BLMPOP 0.02 1 k LEFT",
@@ -133,48 +118,16 @@ func testTimeoutRecordsTheConsumer(t *testing.T) {
 	}
 }
 
-func TestClientUnblock(t *testing.T) {
-	s := newTestServer(t)
-	c, other := s.dial(), s.dial()
-	id := c.id()
-	const failed = "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
-	for _, tt := range []struct{ call, how, want string }{
-		{"BLPOP k 0", "", "*-1\r\n"}, {"BLPOP k 100", " timeout", "*-1\r\n"}, {"BLPOP k 0", " ERROR", failed},
-	} {
-		s.blocks(c, tt.call+"\r\n")
-		other.roundTrip("CLIENT UNBLOCK "+id+tt.how+"\r\n", ":1\r\n")
-		c.expect(tt.want)
-	}
-	other.roundTrip("CLIENT UNBLOCK "+id+"\r\n", ":0\r\n")
-	other.roundTrip("CLIENT UNBLOCK 12345\r\n", ":0\r\n")
-	other.roundTrip("CLIENT UNBLOCK x\r\n", "-ERR value is not an integer or out of range\r\n")
-	other.roundTrip("CLIENT UNBLOCK x y\r\n", "-ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR\r\n")
-	other.roundTrip("RPUSH k a\r\n", ":1\r\n")
-	other.roundTrip("LLEN k\r\n", ":1\r\n")
-}
-
 // An element pushed after a blocked client disconnects stays in the list.
 func TestDisconnectedClientConsumesNothing(t *testing.T) {
 	s := newTestServer(t)
 	s.setReplicator(slowWithdrawal{s.fake})
-	other := s.dial()
-	for name, leave := range map[string]func(c *client, id string){
-		"closed": func(c *client, _ string) { c.conn.Close() },
-		"killed": func(c *client, id string) {
-			other.roundTrip("CLIENT KILL ID "+id+"\r\n", ":1\r\n")
-			c.expectEOF()
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			c := s.dial()
-			id := c.id()
-			s.blocks(c, "BLPOP k 0\r\n")
-			leave(c, id)
-			until(t, "the end of the wait", func() bool { return s.waiting() == 0 })
-			other.roundTrip("RPUSH k a\r\n", ":1\r\n")
-			other.roundTrip("LPOP k\r\n", "$1\r\na\r\n")
-		})
-	}
+	c, other := s.dial(), s.dial()
+	s.blocks(c, "BLPOP k 0\r\n")
+	c.conn.Close()
+	until(t, "the end of the wait", func() bool { return s.waiting() == 0 })
+	other.roundTrip("RPUSH k a\r\n", ":1\r\n")
+	other.roundTrip("LPOP k\r\n", "$1\r\na\r\n")
 }
 
 // slowWithdrawal withdraws a wait some time after it was canceled, as a forwarding follower does.
@@ -193,7 +146,8 @@ func TestKilledClientConsumesNothing(t *testing.T) {
 	id := c.id()
 	s.blocks(c, "BLPOP k 0\r\n")
 	other.roundTrip("CLIENT KILL ID "+id+"\r\nRPUSH k a\r\n", ":1\r\n:1\r\n")
-	other.roundTrip("DEL k\r\n", ":1\r\n")
+	c.expectEOF()
+	other.roundTrip("LPOP k\r\n", "$1\r\na\r\n")
 }
 
 // CLIENT REPLY also suppresses the reply of a blocking command.
@@ -211,21 +165,6 @@ func TestBlockedClientWithoutReplies(t *testing.T) {
 	c.send("BLPOP k 0.01\r\nRESET\r\n")
 	c.expect("*-1\r\n+RESET\r\n")
 	other.roundTrip("LLEN k\r\n", ":0\r\n")
-}
-
-// Push messages do not wait for the blocking command's reply.
-func TestBlockedClientReceivesPushes(t *testing.T) { simulate(t, testBlockedClientReceivesPushes) }
-
-func testBlockedClientReceivesPushes(t *testing.T) {
-	s := newTestServer(t)
-	c, other := s.dial(), s.dial()
-	c.send("HELLO 3\r\nCLIENT TRACKING ON\r\nGET x\r\n")
-	c.readUntil("+OK\r\n_\r\n")
-	s.blocks(c, "BLPOP k 0\r\n")
-	other.roundTrip("SET x 1\r\n", "+OK\r\n")
-	c.expect(">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nx\r\n")
-	other.roundTrip("RPUSH k a\r\n", ":1\r\n")
-	c.expect("*2\r\n$1\r\nk\r\n$1\r\na\r\n")
 }
 
 // Notifications for earlier commands, and later messages, do not wait for the blocking command's

@@ -8,47 +8,21 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Replies were recorded from redis-server 7.0.15; those of SETINFO come from the 7.2 source.
+// Replies were recorded from redis-server 7.0.15; that of SETINFO comes from the 7.2 source. The scripts in
+// tests/scripts/connection have the other cases.
 func TestClient(t *testing.T) {
 	c := newTestServer(t).dial()
 	for _, tt := range []struct{ in, want string }{
 		{"CLIENT ID", ":1\r\n"},
 		{"CLIENT GETNAME", "$-1\r\n"},
-		{"CLIENT SETNAME me", "+OK\r\n"},
-		{"CLIENT GETNAME", "$2\r\nme\r\n"},
-		{`CLIENT SETNAME "a b"`, "-ERR Client names cannot contain spaces, newlines or special characters.\r\n"},
-		{`CLIENT SETNAME ""`, "+OK\r\n"},
-		{"CLIENT GETNAME", "$-1\r\n"},
-		{"CLIENT SETINFO lib-name lib", "+OK\r\n"},
-		{"CLIENT SETINFO LIB-VER 1.2", "+OK\r\n"},
-		{"CLIENT SETINFO lib-x 1", "-ERR Unrecognized option 'lib-x'\r\n"},
 		{`CLIENT SETINFO lib-ver "1 2"`, "-ERR lib-ver cannot contain spaces, newlines or special characters.\r\n"},
 		{"CLIENT CAPA redirect", "+OK\r\n"},
 		{"CLIENT IMPORT-SOURCE off", "+OK\r\n"},
 		{"CLIENT IMPORT-SOURCE on", "-ERR Server is not in import mode\r\n"},
-		{"CLIENT LIST TYPE foo", "-ERR Unknown client type 'foo'\r\n"},
 		{"CLIENT LIST TYPE pubsub", "$0\r\n\r\n"},
 		{"CLIENT LIST ID 98 99", "$0\r\n\r\n"},
-		{"CLIENT LIST ID", "-ERR syntax error\r\n"},
-		{"CLIENT LIST ID x", "-ERR Invalid client ID\r\n"},
-		{"CLIENT LIST foo", "-ERR syntax error\r\n"},
 		{"CLIENT KILL x", "-ERR No such client\r\n"},
-		{"CLIENT KILL ID", "-ERR No such client\r\n"},
-		{"CLIENT KILL ID 0", "-ERR client-id should be greater than 0\r\n"},
-		{"CLIENT KILL ID x", "-ERR client-id should be greater than 0\r\n"},
-		{"CLIENT KILL ID 99", ":0\r\n"},
-		{"CLIENT KILL ID 1", ":0\r\n"}, // SKIPME excludes the caller
-		{"CLIENT KILL ID 1 SKIPME", "-ERR syntax error\r\n"},
-		{"CLIENT KILL foo bar", "-ERR syntax error\r\n"},
-		{"CLIENT KILL TYPE foo", "-ERR Unknown client type 'foo'\r\n"},
-		{"CLIENT KILL TYPE replica SKIPME no", ":0\r\n"},
-		{"CLIENT KILL SKIPME maybe", "-ERR syntax error\r\n"},
-		{"CLIENT KILL USER nobody", "-ERR No such user 'nobody'\r\n"},
-		{"CLIENT KILL ADDR 1.1.1.1:1", ":0\r\n"},
-		{"CLIENT NO-EVICT maybe", "-ERR syntax error\r\n"},
-		{"CLIENT NO-EVICT on", "+OK\r\n"},
-		{"CLIENT NO-TOUCH on", "+OK\r\n"},
-		{"CLIENT REPLY foo", "-ERR syntax error\r\n"},
+		{"CLIENT UNBLOCK x y", "-ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR\r\n"},
 	} {
 		c.roundTrip(tt.in+"\r\n", tt.want)
 	}
@@ -145,8 +119,11 @@ func TestClientReply(t *testing.T) {
 		in         []string
 	}{
 		{"off and on", "+OK\r\n$1\r\nv\r\n", []string{"CLIENT REPLY OFF", "SET k v", "PING", "NOSUCH", "GET k", "CLIENT REPLY ON", "GET k"}},
-		{"skip", "$1\r\nv\r\n", []string{"CLIENT REPLY SKIP", "SET k v", "GET k"}},
+		{"skip", "$1\r\nv\r\n+PONG\r\n", []string{"CLIENT REPLY SKIP", "SET k v", "GET k", "PING"}},
 		{"skip a session command", "+PONG\r\n", []string{"CLIENT REPLY SKIP", "PING x", "PING"}},
+		{"skip a session command before a read", "$-1\r\n", []string{"CLIENT REPLY SKIP", "PING", "GET k"}},
+		{"reset cancels off before its own reply", "+RESET\r\n+PONG\r\n", []string{"CLIENT REPLY OFF", "PING", "RESET", "PING"}},
+		{"skip a reset", "+PONG\r\n", []string{"CLIENT REPLY SKIP", "RESET", "PING"}},
 		{"skip within off", "+OK\r\n", []string{"CLIENT REPLY OFF", "CLIENT REPLY SKIP", "PING", "PING", "CLIENT REPLY ON"}},
 		{"on after skip", "+OK\r\n+PONG\r\n", []string{"CLIENT REPLY SKIP", "CLIENT REPLY ON", "PING"}},
 
@@ -161,7 +138,7 @@ func TestClientReply(t *testing.T) {
 			[]string{"MULTI", "CLIENT REPLY SKIP", "INCR k", "PING", "EXEC", "ECHO a", "ECHO b"}},
 		{"on is queued while off", "+OK\r\n:2\r\n+PONG\r\n",
 			[]string{"CLIENT REPLY OFF", "MULTI", "INCR k", "CLIENT REPLY ON", "INCR k", "EXEC", "PING"}},
-		{"a transaction while off", "+OK\r\n", []string{"CLIENT REPLY OFF", "MULTI", "INCR k", "PING", "EXEC", "CLIENT REPLY ON"}},
+		{"a transaction while off", "+OK\r\n$1\r\n1\r\n", []string{"CLIENT REPLY OFF", "MULTI", "INCR k", "PING", "EXEC", "CLIENT REPLY ON", "GET k"}},
 		{"an aborted transaction while off", "+OK\r\n",
 			[]string{"CLIENT REPLY OFF", "WATCH k", "INCR k", "MULTI", "CLIENT REPLY ON", "EXEC", "PING", "CLIENT REPLY ON"}},
 		{"on does not cancel a queued skip", queued(2) + "*2\r\n+OK\r\n$1\r\nb\r\n",

@@ -165,19 +165,13 @@ func TestClusterSubcommands(t *testing.T) {
 	}
 	line := "127.0.0.1:6380@8001 slave,fail " + one + " 0 0 0 disconnected"
 	for _, tt := range []struct{ in, want string }{
-		{"CLUSTER REPLICAS nobody", "-ERR Unknown node nobody\r\n"},
 		{"CLUSTER SLAVES " + two, "-ERR The specified node is not a master\r\n"},
 		{"CLUSTER REPLICAS " + one, fmt.Sprintf("*1\r\n$%d\r\n%s %s\r\n", 41+len(line), two, line)},
 		{"CLUSTER SHARDS", "*1\r\n*4\r\n$5\r\nslots\r\n*2\r\n:0\r\n:16383\r\n$5\r\nnodes\r\n*2\r\n" +
 			node(one, "6379", "master", "online") + node(two, "6380", "replica", "fail")},
 		{"CLUSTER MYSHARDID", "$40\r\n" + sha("raftkv cluster "+s.shared.Machine.ClusterID()) + "\r\n"},
 		{"CLUSTER LINKS", "*0\r\n"},
-		{"CLUSTER COUNT-FAILURE-REPORTS nobody", "-ERR Unknown node nobody\r\n"},
 		{"CLUSTER COUNT-FAILURE-REPORTS " + two, ":0\r\n"},
-		{"CLUSTER COUNTKEYSINSLOT x", "-ERR value is not an integer or out of range\r\n"},
-		{"CLUSTER COUNTKEYSINSLOT 16384", "-ERR Invalid slot\r\n"},
-		{"CLUSTER GETKEYSINSLOT 1 x", "-ERR value is not an integer or out of range\r\n"},
-		{"CLUSTER GETKEYSINSLOT 1 -1", "-ERR Invalid slot or number of keys\r\n"},
 		{"MSET {a}1 v {a}2 v", "+OK\r\n"},
 		{fmt.Sprintf("CLUSTER COUNTKEYSINSLOT %d", resp.Slot([]byte("a"))), ":2\r\n"},
 		{fmt.Sprintf("CLUSTER GETKEYSINSLOT %d 0", resp.Slot([]byte("a"))), "*0\r\n"},

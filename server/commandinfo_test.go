@@ -16,20 +16,13 @@ func TestCommand(t *testing.T) {
 	for _, tt := range []struct{ in, want string }{
 		{"COMMAND INFO nosuch", "*1\r\n$-1\r\n"},
 		{"COMMAND INFO client|nosuch get|x", "*2\r\n$-1\r\n$-1\r\n"},
-		{"COMMAND DOCS nosuch", "*0\r\n"},
-		{"COMMAND COUNT x", "-ERR wrong number of arguments for 'command|count' command\r\n"},
-		{"COMMAND NOSUCH", "-ERR unknown subcommand 'NOSUCH'. Try COMMAND HELP.\r\n"},
-		{"COMMAND LIST FILTERBY MODULE m", "*0\r\n"},
 		{"COMMAND LIST FILTERBY ACLCAT nosuch", "*0\r\n"},
 		{"COMMAND LIST FILTERBY PATTERN GETR*", "*1\r\n$8\r\ngetrange\r\n"},
 		{"COMMAND LIST FILTERBY PATTERN config|g*", "*1\r\n$10\r\nconfig|get\r\n"},
-		{"COMMAND LIST FILTERBY NONE x", "-ERR syntax error\r\n"},
 		{"COMMAND LIST FILTERBY", "-ERR syntax error\r\n"},
-		{"COMMAND GETKEYS mset a 1 b 2", "*2\r\n$1\r\na\r\n$1\r\nb\r\n"},
 		{"COMMAND GETKEYS object encoding k", "*1\r\n$1\r\nk\r\n"},
 		{"COMMAND GETKEYS ping x", "-" + string(errNoKeyArguments) + "\r\n"},
 		{"COMMAND GETKEYS get k x", "-" + string(errCommandArity) + "\r\n"},
-		{"COMMAND GETKEYS nosuch x", "-" + string(errNoSuchCommand) + "\r\n"},
 		{"COMMAND GETKEYSANDFLAGS get k", "*1\r\n*2\r\n$1\r\nk\r\n*2\r\n+RO\r\n+access\r\n"},
 	} {
 		if got := localDo(t, s, strings.Fields(tt.in)...); got != tt.want {

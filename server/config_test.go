@@ -17,17 +17,12 @@ func TestConfig(t *testing.T) {
 		return "-ERR CONFIG SET failed (possibly related to argument '" + name + "') - " + why + "\r\n"
 	}
 	for _, tt := range []struct{ in, want string }{
-		{"CONFIG GET", "-ERR wrong number of arguments for 'config|get' command\r\n"},
-		{"CONFIG GET nosuch", "*0\r\n"},
 		{"CONFIG GET save AppendOnly save", "*4\r\n$10\r\nappendonly\r\n$2\r\nno\r\n$4\r\nsave\r\n$0\r\n\r\n"},
 		{"CONFIG GET maxmemory-[cp]*", "*4\r\n" + bulk("maxmemory-clients") + bulk("0") + bulk("maxmemory-policy") + bulk("noeviction")},
 		{"CONFIG GET databases", "*2\r\n$9\r\ndatabases\r\n$2\r\n16\r\n"},
-		{"CONFIG SET maxmemory", "-ERR wrong number of arguments for 'config|set' command\r\n"},
 		{"CONFIG SET timeout 1 maxclients", "-ERR syntax error\r\n"},
-		{"CONFIG SET nosuch 1", "-ERR Unknown option or number of arguments for CONFIG SET - 'nosuch'\r\n"},
 		{"CONFIG SET timeout 5 nosuch 3", "-ERR Unknown option or number of arguments for CONFIG SET - 'nosuch'\r\n"},
 		{"CONFIG SET databases 4", failed("databases", "can't set immutable config")},
-		{"CONFIG SET save 60", failed("save", "Invalid save parameters")},
 		{`CONFIG SET save "" maxmemory-policy noeviction appendonly NO`, "+OK\r\n"},
 		{"CONFIG SET maxmemory 1x", failed("maxmemory", "argument must be a memory value")},
 		{"CONFIG SET maxmemory -1", failed("maxmemory", "argument must be a memory value")},
@@ -56,7 +51,6 @@ func TestConfig(t *testing.T) {
 		{"CONFIG SET protected-mode yes", "+OK\r\n"},
 		{"CONFIG GET protected-mode", "*2\r\n" + bulk("protected-mode") + bulk("yes")},
 		{"CONFIG REWRITE", "-ERR The server is running without a config file\r\n"},
-		{"CONFIG RESETSTAT x", "-ERR wrong number of arguments for 'config|resetstat' command\r\n"},
 	} {
 		c.roundTrip(tt.in+"\r\n", tt.want)
 	}

@@ -37,49 +37,20 @@ func TestSessionCommands(t *testing.T) {
 	const arity = "-ERR wrong number of arguments for '%' command\r\n"
 	wrong := func(name string) string { return strings.Replace(arity, "%", name, 1) }
 	tests := []struct{ in, want string }{
-		{"PING", "+PONG\r\n"},
-		{"ping hi", "$2\r\nhi\r\n"},
-		{"PING a b", wrong("ping")},
-		{"ECHO x", "$1\r\nx\r\n"},
-		{"ECHO", wrong("echo")},
-		{"SELECT 15", "+OK\r\n"},
-		{"SELECT a", "-ERR value is not an integer or out of range\r\n"},
 		{"SELECT 03", "-ERR value is not an integer or out of range\r\n"},
-		{"SELECT 16", "-ERR DB index is out of range\r\n"},
-		{"SELECT -1", "-ERR DB index is out of range\r\n"},
 		{"SELECT 99999999999", "-ERR value is out of range, value must between -2147483648 and 2147483647\r\n"},
-		{"SELECT 99999999999999999999", "-ERR value is not an integer or out of range\r\n"},
 		{"HELLO", hello2},
 		{"HELLO 2", hello2},
 		{"HELLO 3", hello3},
 		{"HELLO 3 AUTH default any SETNAME me", hello3},
-		{"HELLO x", "-ERR Protocol version is not an integer or out of range\r\n"},
 		{"HELLO 03", "-ERR Protocol version is not an integer or out of range\r\n"},
-		{"HELLO 4", "-NOPROTO unsupported protocol version\r\n"},
-		{"HELLO 3 AUTH", "-ERR Syntax error in HELLO option 'AUTH'\r\n"},
-		{`HELLO 3 SETNAME "a b"`, "-ERR Client names cannot contain spaces, newlines or special characters.\r\n"},
-		{"AUTH a", "-ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?\r\n"},
-		{"AUTH a b", "-WRONGPASS invalid username-password pair or user is disabled.\r\n"},
-		{"AUTH default b", "+OK\r\n"},
-		{"AUTH a b c", "-ERR syntax error\r\n"},
-		{"READONLY", "+OK\r\n"},
-		{"READWRITE", "+OK\r\n"},
-		{"ASKING", "+OK\r\n"},
-		{"RESET", "+RESET\r\n"},
-		{"RESET a", wrong("reset")},
 		{"TIME", "*2\r\n$10\r\n1700000000\r\n$6\r\n123456\r\n"},
 		{"TIME a", wrong("time")},
 		{"WAIT a b", "-ERR value is not an integer or out of range\r\n"},
-		{"WAIT 0 a", "-ERR timeout is not an integer or out of range\r\n"},
-		{"WAIT 0 -1", "-ERR timeout is negative\r\n"},
 		{"WAIT 0 0", ":0\r\n"},
 		{"WAIT 1 5", ":0\r\n"},
-		{"CLUSTER", wrong("cluster")},
 		{"cluster foo", "-ERR unknown subcommand 'foo'. Try CLUSTER HELP.\r\n"},
-		{"CLUSTER KEYSLOT", wrong("cluster|keyslot")},
-		{"CLUSTER KEYSLOT {user1000}.following", ":3443\r\n"},
 		{"CLUSTER MYID", "$40\r\n" + nodeName("node1") + "\r\n"},
-		{"CLUSTER SLOTS", "*1\r\n*4\r\n:0\r\n:16383\r\n" + slotsNode("6379", "node1") + slotsNode("6380", "node2")},
 		{"REPLICAOF a", wrong("replicaof")},
 		{"REPLICAOF NO ONE", "-ERR REPLICAOF is not available: " + insteadReplicaOf + "; to bring in the data of a Redis, run raftkv import\r\n"},
 		{"CLUSTER MEET a 1", "-ERR CLUSTER MEET is not available: use RAFT.JOIN\r\n"},
@@ -112,10 +83,6 @@ func TestSessionCommands(t *testing.T) {
 		{"RAFT.TOKEN LIST", "*4\r\n$8\r\nrequired\r\n$3\r\nyes\r\n$6\r\ntokens\r\n*1\r\n*4\r\n$2\r\nid\r\n" + bulk(system.HashToken("raftkv-join-x")[:8]) + "$7\r\nexpires\r\n:1700000000\r\n"},
 		{"RAFT.TOKEN OFF", "+OK\r\n"},
 		{"RAFT.TOKEN OFF now", "-ERR wrong number of arguments for 'raft.token|off' command\r\n"},
-		{"EXEC", "-ERR EXEC without MULTI\r\n"},
-		{"DISCARD", "-ERR DISCARD without MULTI\r\n"},
-		{"UNWATCH", "+OK\r\n"},
-		{"MULTI a", wrong("multi")},
 		{"QUIT a b", "+OK\r\n"},
 	}
 	for _, tt := range tests {
@@ -282,15 +249,7 @@ func testTimeoutAppliesToIdleClients(t *testing.T) {
 	s := newTestServer(t)
 	idle, waiting, admin := s.dial(), s.dial(), s.dial()
 	idle.roundTrip("PING\r\n", "+PONG\r\n")
-	waiting.send("WAIT 5 0\r\n")
-	until(t, "a waiting client", func() bool {
-		for _, session := range s.shared.Clients.All() {
-			if session.Blocked() {
-				return true
-			}
-		}
-		return false
-	})
+	s.blocks(waiting, "WAIT 5 0\r\n")
 	admin.roundTrip("CONFIG SET timeout 1000\r\n", "+OK\r\n")
 	idle.roundTrip("PING\r\n", "+PONG\r\n")
 	admin.roundTrip("CONFIG SET timeout 0\r\n", "+OK\r\n")

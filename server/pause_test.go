@@ -18,20 +18,9 @@ func TestPauseAll(t *testing.T) {
 	a.expect("+OK\r\n")
 	leaves.send("SET gone 1\r\n")
 	b.send("ECHO before\r\nSET k v\r\n")
-	paused := func(want int) func() bool {
-		return func() bool {
-			n := 0
-			for _, c := range s.shared.Clients.All() {
-				if c.Blocked() {
-					n++
-				}
-			}
-			return n == want
-		}
-	}
-	until(t, "three that wait", paused(3)) // includes a's second command
+	until(t, "three that wait", func() bool { return s.waiting() == 3 }) // includes a's second command
 	leaves.conn.Close()
-	until(t, "two that wait", paused(2))
+	until(t, "two that wait", func() bool { return s.waiting() == 2 })
 	s.dial().roundTrip("CLIENT UNPAUSE\r\n", "+OK\r\n")
 	b.expect("$6\r\nbefore\r\n+OK\r\n")
 	if got := localDo(t, s, "EXISTS", "gone", "k"); got != ":1\r\n" {

@@ -182,14 +182,6 @@ func TestTick(t *testing.T) {
 	}
 }
 
-func TestReplyModes(t *testing.T) {
-	c := newTestServer(t).dial()
-	c.roundTrip(inline("CLIENT REPLY SKIP", "SET a 1", "GET a", "PING"), "$1\r\n1\r\n+PONG\r\n")
-	c.roundTrip(inline("CLIENT REPLY SKIP", "PING", "GET a"), "$1\r\n1\r\n")
-	c.roundTrip(inline("CLIENT REPLY OFF", "SET a 2", "NOSUCH", "PING", "MULTI", "INCR a", "EXEC", "GET a", "CLIENT REPLY ON", "GET a"),
-		"+OK\r\n$1\r\n3\r\n")
-}
-
 // If a handler panics, only its own connection ends.
 func TestPanic(t *testing.T) {
 	f := newFake(t)
@@ -262,11 +254,4 @@ func TestBatchesAreCounted(t *testing.T) {
 	if got := fmt.Sprint(seen); got != "[echo1 get1 ping1 set1]" {
 		t.Errorf("got %s", got)
 	}
-}
-
-// RESET cancels CLIENT REPLY OFF before its own reply, as in Redis.
-func TestResetAnswersAgain(t *testing.T) {
-	c := newTestServer(t).dial()
-	c.roundTrip("CLIENT REPLY OFF\r\nPING\r\nRESET\r\nPING\r\n", "+RESET\r\n+PONG\r\n")
-	c.roundTrip("CLIENT REPLY SKIP\r\nRESET\r\nPING\r\n", "+PONG\r\n")
 }

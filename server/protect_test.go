@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"log/slog"
 	"net"
@@ -82,28 +81,10 @@ func TestDenies(t *testing.T) {
 	}
 }
 
-// logCounter counts occurrences of text in the log.
-type logCounter struct {
-	mu   sync.Mutex
-	text bytes.Buffer // guarded by mu
-}
-
-func (l *logCounter) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(b)
-}
-
-func (l *logCounter) count(what string) int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.Count(l.text.String(), what)
-}
-
 // An HTTP request closes the connection before any command in its body runs. Earlier pipelined
 // commands still run.
 func TestCrossProtocol(t *testing.T) {
-	var out logCounter
+	var out logBuffer
 	now := time.Unix(1_700_000_000, 0)
 	var mu sync.Mutex
 	s := newTestServer(t, func(o *Options) {
@@ -126,7 +107,7 @@ func TestCrossProtocol(t *testing.T) {
 	}
 	s.dial().roundTrip("EXISTS pwn\r\nEXISTS before\r\nSET POST HOST:\r\n", ":0\r\n:1\r\n+OK\r\n")
 	const warning = "Possible SECURITY ATTACK detected"
-	if n := out.count(warning); n != 1 {
+	if n := strings.Count(out.String(), warning); n != 1 {
 		t.Errorf("%d warnings within a minute, want 1", n)
 	}
 	mu.Lock()
@@ -135,7 +116,7 @@ func TestCrossProtocol(t *testing.T) {
 	c := s.dial()
 	c.send("POST\r\n")
 	c.expectEOF()
-	if n := out.count(warning); n != 2 {
+	if n := strings.Count(out.String(), warning); n != 2 {
 		t.Errorf("%d warnings after another minute, want 2", n)
 	}
 }

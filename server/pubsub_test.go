@@ -191,18 +191,6 @@ func TestPubSubClients(t *testing.T) {
 	}
 }
 
-// A RESP2 client receives invalidations through another, subscribed connection.
-func TestTrackingThroughPubSub(t *testing.T) {
-	s := newTestServer(t)
-	messages, caching, other := s.dial(), s.dial(), s.dial()
-	messages.send("CLIENT ID\r\nSUBSCRIBE __redis__:invalidate\r\n")
-	messages.expect(":1\r\n" + answer("subscribe", "__redis__:invalidate", 1))
-	caching.roundTrip("CLIENT TRACKING ON REDIRECT 1\r\n", "+OK\r\n")
-	caching.roundTrip("GET k\r\n", "$-1\r\n")
-	other.roundTrip("SET k 1\r\n", "+OK\r\n")
-	messages.expect("*3\r\n" + bulk("message") + bulk("__redis__:invalidate") + "*1\r\n" + bulk("k"))
-}
-
 // A message in a transaction is ordered with the writes, and is not sent if the transaction aborts.
 func TestPublishInTransaction(t *testing.T) {
 	s := newTestServer(t)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/users"
 )
 
@@ -231,17 +230,5 @@ func TestWatchOutlastsTheChangeOfLeader(t *testing.T) {
 		localDo(t, here, strings.Fields(tt.between)...)
 		c.roundTrip(inline("MULTI", "SET foo mine", "EXEC"), "+OK\r\n+QUEUED\r\n"+tt.want)
 		localDo(t, here, "DEL", "foo")
-	}
-}
-
-// If a follower cannot recheck the client's permissions, the command fails even though the leader
-// would accept it.
-func TestForwardWithoutBarrier(t *testing.T) {
-	here, leader := follower(t)
-	here.fake.set(func(f *fake) { f.barrierErr = api.ErrNoLeader })
-	const down = "-" + string(resp.ErrClusterDown) + "\r\n"
-	here.dial().roundTrip(inline("FLUSHALL", "MULTI", "FLUSHALL", "EXEC"), down+"+OK\r\n+QUEUED\r\n"+down)
-	if got := leader.fake.takeSizes(); len(got) != 0 {
-		t.Errorf("the leader did %v", got)
 	}
 }

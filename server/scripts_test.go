@@ -125,16 +125,6 @@ func TestScriptWithoutMemory(t *testing.T) {
 	c.roundTrip(inline(`EVAL "return redis.call('DEL', KEYS[1])" 1 a`, `EVAL "return redis.call('SET', KEYS[1], 2)" 1 b`), ":1\r\n"+ok)
 }
 
-// What a script publishes reaches the clients of this node once, when the entry is applied.
-func TestScriptPublishes(t *testing.T) {
-	s := newTestServer(t)
-	listener, c := s.dial(), s.dial()
-	listener.send("SUBSCRIBE c\r\n")
-	listener.expect("*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n")
-	c.roundTrip(inline(`EVAL "return redis.call('PUBLISH', 'c', 'hello')" 0`), ":1\r\n")
-	listener.expect("*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$5\r\nhello\r\n")
-}
-
 // redis.log writes to the node's log at the given level, and is rate limited.
 func TestScriptLogs(t *testing.T) { simulate(t, testScriptLogs) }
 

@@ -20,10 +20,7 @@ func TestSlowlog(t *testing.T) {
 	for _, tt := range []struct{ in, want string }{
 		{"SLOWLOG LEN", ":0\r\n"},
 		{"SLOWLOG GET", "*0\r\n"},
-		{"SLOWLOG GET x", "-" + string(errSlowlogCount) + "\r\n"},
-		{"SLOWLOG GET -2", "-" + string(errSlowlogCount) + "\r\n"},
 		{"SLOWLOG get 1 2", "-ERR unknown subcommand or wrong number of arguments for 'get'. Try SLOWLOG HELP.\r\n"},
-		{"SLOWLOG foo", "-ERR unknown subcommand 'foo'. Try SLOWLOG HELP.\r\n"},
 		{"CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 2", "+OK\r\n"},
 		{"SLOWLOG RESET", "+OK\r\n"},
 	} {

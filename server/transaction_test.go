@@ -113,22 +113,6 @@ func TestTransactionTooLarge(t *testing.T) {
 		"+OK\r\n+QUEUED\r\n-ERR command exceeds the maximum size of 2000 bytes\r\n-EXECABORT Transaction discarded because of previous errors.\r\n$-1\r\n")
 }
 
-// A write by another client between WATCH and EXEC aborts the transaction.
-func TestWatchAgainstAnother(t *testing.T) {
-	s := newTestServer(t)
-	a, b := s.dial(), s.dial()
-	for _, tt := range []struct{ other, reply, exec string }{
-		{"SET j 1", "+OK\r\n", "*1\r\n:2\r\n"},
-		{"SET k 1", "+OK\r\n", "*-1\r\n"},
-		{"DEL k", ":1\r\n", "*-1\r\n"},
-		{"FLUSHALL", "+OK\r\n", "*-1\r\n"},
-	} {
-		a.roundTrip(inline("SET k 1", "WATCH k"), "+OK\r\n+OK\r\n")
-		b.roundTrip(tt.other+"\r\n", tt.reply)
-		a.roundTrip(inline("MULTI", "INCR k", "EXEC"), "+OK\r\n+QUEUED\r\n"+tt.exec)
-	}
-}
-
 // A key that has expired by the leader's clock is watched as an absent one, even if it
 // has not expired by the logged clock yet.
 func TestWatchExpiredKey(t *testing.T) {

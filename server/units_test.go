@@ -94,18 +94,6 @@ func (l *brokenListener) Close() error {
 	return nil
 }
 
-func TestBlockDetectsDisconnect(t *testing.T) {
-	s := newTestServer(t)
-	c := s.dial()
-	c.send("WAIT 5 0\r\n")
-	until(t, "a waiting client", func() bool {
-		all := s.shared.Clients.All()
-		return len(all) == 1 && all[0].Blocked()
-	})
-	c.conn.Close()
-	until(t, "its end", func() bool { return s.shared.Clients.Len() == 0 })
-}
-
 // Commands that arrive during a blocking command run after it.
 func TestBlockKeepsInput(t *testing.T) {
 	s := newTestServer(t)
@@ -122,11 +110,7 @@ func TestShutdownEndsWaits(t *testing.T) {
 	s := newTestServer(t)
 	idle, waiting := s.dial(), s.dial()
 	idle.roundTrip("PING\r\n", "+PONG\r\n")
-	waiting.send("WAIT 5 0\r\n")
-	until(t, "a waiting client", func() bool {
-		all := s.shared.Clients.All()
-		return len(all) == 2 && all[1].Blocked()
-	})
+	s.blocks(waiting, "WAIT 5 0\r\n")
 	ctx, cancel := context.WithTimeout(context.Background(), waitLimit(t))
 	defer cancel()
 	if err := s.Shutdown(ctx); err != nil {

@@ -468,7 +468,7 @@ func TestAmbiguousToken(t *testing.T) {
 // TestSecretsAreNotLeaked sends secrets in every possible way and searches all readable output for
 // them.
 func TestSecretsAreNotLeaked(t *testing.T) {
-	var log syncBuffer
+	var log logBuffer
 	path := filepath.Join(t.TempDir(), "users.json")
 	s := newTestServer(t, func(o *Options) {
 		o.UsersFile = path
@@ -524,22 +524,4 @@ func TestSecretsAreNotLeaked(t *testing.T) {
 	if !strings.Contains(seen.String(), hash) || strings.Contains(log.String(), hash) {
 		t.Error("a hash is missing, or in the log")
 	}
-}
-
-// syncBuffer is a buffer that several goroutines write to.
-type syncBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (b *syncBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.Write(p)
-}
-
-func (b *syncBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.String()
 }

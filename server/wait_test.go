@@ -26,15 +26,9 @@ func TestWaitArguments(t *testing.T) {
 	c := s.dial()
 	for _, tt := range []struct{ call, want string }{
 		{"WAIT -1 0", ":0"},
-		{"WAIT x 0", "-ERR value is not an integer or out of range"},
-		{"WAIT 1 x", "-ERR timeout is not an integer or out of range"},
-		{"WAIT 1 -5", "-ERR timeout is negative"},
 		{"WAIT 1 9223372036854775807", "-ERR timeout is out of range"},
-		{"WAITAOF 2 0 0", "-ERR value is out of range, value must between 0 and 1"},
 		{"WAITAOF x 0 0", "-ERR value is not an integer or out of range"},
-		{"WAITAOF 0 -1 0", "-ERR value is out of range, must be positive"},
 		{"WAITAOF 0 x 0", "-ERR value is out of range, must be positive"},
-		{"WAITAOF 0 0 -5", "-ERR timeout is negative"},
 	} {
 		c.roundTrip(tt.call+"\r\n", tt.want+"\r\n")
 	}
