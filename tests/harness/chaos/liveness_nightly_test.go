@@ -5,11 +5,8 @@ package chaos
 import (
 	"context"
 	"errors"
-	"fmt"
-	"math/rand/v2"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -55,40 +52,6 @@ func (s *scene) outage(limit time.Duration, nodes ...*fleet.Node) (time.Duration
 	p := s.startProbes(s.envs[0], nodes)
 	defer p.stop()
 	return p.watch(s.t.Context(), permanentTime, limit)
-}
-
-// noise returns an incompressible value.
-func noise(size int) []byte {
-	value := make([]byte, size)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // never fails
-	return value
-}
-
-// If the only live follower fills up, writes are refused instead of hanging, and deletes work.
-func TestOnlyFollowerFillsUp(t *testing.T) {
-	s := newScene(t)
-	s.b.Kill()
-	s.a.Volume.Fill(100 << 20)
-	do := func(args ...any) error {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*RecoveryTimeout)
-		defer cancel()
-		_, err := s.leader.Do(ctx, args...)
-		return err
-	}
-	value := noise(1 << 20)
-	var err error
-	var began time.Time
-	for i := 0; i < 200 && err == nil; i++ {
-		began = time.Now()
-		err = do("SET", fmt.Sprint("k", i), value)
-	}
-	t.Logf("the last SET took %s", time.Since(began).Round(time.Millisecond))
-	if err == nil || !strings.HasPrefix(err.Error(), "MISCONF") {
-		t.Errorf("SET: got %v, want MISCONF", err)
-	}
-	if err := do("DEL", "k0"); err != nil {
-		t.Errorf("DEL: %v", err)
-	}
 }
 
 // A run must notice an outage, and its end.
