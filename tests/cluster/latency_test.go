@@ -26,7 +26,7 @@ func TestNetworkProfileLatency(t *testing.T) {
 			var nodes []*proc.Node
 			for i := range 3 {
 				n := proc.NewNode(t, fmt.Sprintf("node%d", i+1), "--network", tt.network)
-				n.Flags = append(n.Flags, "--raft-advertise", startDelayProxy(t, n.Raft, tt.roundTrip).ln.Addr().String())
+				n.Flags = append(n.Flags, "--raft-advertise", startDelayProxy(t, n.Raft, tt.roundTrip))
 				nodes = append(nodes, n)
 			}
 			c := proc.StartClusterOf(t, nodes...)

@@ -76,23 +76,13 @@ func wantStatus(t *testing.T, n *proc.Node, path string, want int) {
 	}
 }
 
-func awaitInfo(t *testing.T, n *proc.Node, line string) {
-	t.Helper()
-	proc.Eventually(t, proc.Timeout, line, func() error {
-		if info, err := n.Do("INFO", "persistence"); !strings.Contains(fmt.Sprint(info), "\n"+line) {
-			return fmt.Errorf("%v, %v", info, err)
-		}
-		return nil
-	})
-}
-
 func testLoadingNodeRedirects(t *testing.T, c *proc.Cluster) {
 	n := c.Leader()
 	n.MustDo("SET", "k", "v")
 	n.MustDo("RAFT.SNAPSHOT")
 	n.Kill()
 	finish := startLoading(t, n)
-	awaitInfo(t, n, "async_loading:1")
+	awaitPersistence(t, n, "async_loading:1")
 	one := dialInline(t, n)
 	one.send("PING\r\nGET k\r\n", "+PONG", "-MOVED")
 	one.send("MULTI\r\nSET k w\r\nEXEC\r\n", "+OK", "-MOVED", "-EXECABORT")
@@ -110,7 +100,7 @@ func testLoadingNodeRedirects(t *testing.T, c *proc.Cluster) {
 	finish()
 	n.WaitReady(proc.Timeout)
 	one.send("GET k\r\n", "$1", "v")
-	awaitInfo(t, n, "async_loading:0")
+	awaitPersistence(t, n, "async_loading:0")
 }
 
 // A forwarding node sends no redirects while loading.
@@ -121,7 +111,7 @@ func testLoadingNodeThatForwards(t *testing.T, c *proc.Cluster) {
 	n.MustDo("RAFT.SNAPSHOT")
 	n.Kill()
 	finish := startLoading(t, n)
-	awaitInfo(t, n, "loading:1")
+	awaitPersistence(t, n, "loading:1")
 	one := dialInline(t, n)
 	one.send("GET k\r\nSET k w\r\n", "-LOADING", "-LOADING")
 	finish()
@@ -141,7 +131,7 @@ func TestLoadingNodeWithoutLeader(t *testing.T) {
 	wantStatus(t, n, "/healthz", http.StatusOK)
 	wantStatus(t, n, "/readyz", http.StatusServiceUnavailable)
 	wantStatus(t, n, "/key/k", http.StatusUnauthorized)
-	awaitInfo(t, n, "loading:1")
+	awaitPersistence(t, n, "loading:1")
 	one := dialInline(t, n)
 	one.send("PING\r\nAUTH secret\r\nPING\r\n", "-NOAUTH", "+OK", "+PONG")
 	one.send("GET k\r\nSET k w\r\nSAVE\r\nMULTI\r\nSET k x\r\nEXEC\r\n", "-LOADING", "-LOADING", "-LOADING", "+OK", "+QUEUED", "-EXECABORT")

@@ -99,17 +99,13 @@ func testDeadMemberIsLoggedOnce(t *testing.T, c *proc.Cluster) {
 	}
 	proc.Eventually(t, proc.Timeout, "a warning", func() error { return want(1, count("WARN", "member is not responding")) })
 	for _, ask := range []struct{ command, has, lacks string }{
-		{"ROLE", "master", port(dead.RESP)},
+		{"ROLE", "master", portOf(dead.RESP)},
 		{"CLUSTER NODES", "slave,fail ", ""},
 		{"CLUSTER SHARDS", "health:fail", "health:failed"},
-		{"INFO replication", "connected_slaves:1", port(dead.RESP)},
+		{"INFO replication", "connected_slaves:1", portOf(dead.RESP)},
 		{"RAFT.STATUS", "role:down", ""},
 	} {
-		var args []any
-		for _, word := range strings.Fields(ask.command) {
-			args = append(args, word)
-		}
-		got := strings.ReplaceAll(fmt.Sprint(leader.MustDo(args...)), "health failed", "health:failed")
+		got := strings.ReplaceAll(fmt.Sprint(leader.MustDo(words(ask.command)...)), "health failed", "health:failed")
 		if !strings.Contains(got, ask.has) || ask.lacks != "" && strings.Contains(got, ask.lacks) {
 			t.Errorf("%s: %s; want %q and not %q", ask.command, got, ask.has, ask.lacks)
 		}
@@ -134,9 +130,6 @@ func want(n, got int) error {
 	}
 	return nil
 }
-
-// port returns the port of addr.
-func port(addr string) string { return addr[strings.LastIndexByte(addr, ':')+1:] }
 
 // excuses reports whether a log line only reports a delay, which a busy machine can cause in a
 // healthy cluster. The timing tier excuses nothing.

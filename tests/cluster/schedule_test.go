@@ -19,7 +19,7 @@ import (
 func awaitPersistence(t *testing.T, n *proc.Node, line string) {
 	t.Helper()
 	proc.Eventually(t, proc.Timeout, line, func() error {
-		if info := n.Client().Info(ctx, "persistence").Val(); !strings.Contains(info, line+"\r\n") {
+		if info := n.Client().Info(ctx, "persistence").Val(); !strings.Contains(info, "\n"+line+"\r\n") {
 			return errors.New(info)
 		}
 		return nil

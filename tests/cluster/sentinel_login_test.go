@@ -28,11 +28,7 @@ func TestSentinelLogin(t *testing.T) {
 			expect := func(c *redis.Client, want string, lines ...string) {
 				t.Helper()
 				for _, line := range lines {
-					var args []any
-					for word := range strings.FieldsSeq(line) {
-						args = append(args, word)
-					}
-					if err := has(c.Do(ctx, args...), want); err != nil {
+					if err := has(c.Do(ctx, words(line)...), want); err != nil {
 						t.Error(err)
 					}
 				}

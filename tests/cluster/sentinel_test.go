@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -43,13 +42,9 @@ func testSentinelMatchesRedis(t *testing.T, c *proc.Cluster) {
 			"SENTINEL", "SENTINEL x", "SENTINEL MASTERS x", "SENTINEL MASTER", "SENTINEL MASTER MYMASTER", "SENTINEL REPLICAS x",
 			"SENTINEL SENTINELS x", "SENTINEL CKQUORUM x", "SENTINEL FAILOVER x", "GET x", "SELECT 1",
 		} {
-			var args []any
-			for word := range strings.FieldsSeq(line) {
-				args = append(args, word)
-			}
 			proc.Eventually(t, proc.Timeout, line, func() error { // until the Sentinel has discovered all nodes
-				got, err := ours.Do(ctx, args...).Result()
-				want, wantErr := theirs.Do(ctx, args...).Result()
+				got, err := ours.Do(ctx, words(line)...).Result()
+				want, wantErr := theirs.Do(ctx, words(line)...).Result()
 				if g, w := fmt.Sprint(shape(got), err), fmt.Sprint(shape(want), wantErr); g != w {
 					return fmt.Errorf("RESP%d:\ngot  %s\nwant %s", protocol, g, w)
 				}

@@ -18,9 +18,6 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
-// allCold makes every value go cold that can.
-var allCold = []string{"--data-tiering", "yes", "--data-tiering-memory", "1"}
-
 // digestOf is followed by a key, a command and its other arguments, and returns the digest of the reply.
 const digestOf = `EVAL_RO "return redis.sha1hex(cjson.encode(redis.call(ARGV[1], KEYS[1], unpack(ARGV, 2))))" 1 `
 
@@ -60,7 +57,7 @@ func TestStoredDataWithTiering(t *testing.T) {
 	}
 	for _, file := range files {
 		version := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(file), "tiered"), ".txt")
-		for mode, flags := range map[string][]string{"with tiering": allCold, "without": {"--data-tiering", "no"}} {
+		for mode, flags := range map[string][]string{"with tiering": everythingCold, "without": {"--data-tiering", "no"}} {
 			t.Run(filepath.Base(file)+" "+mode, func(t *testing.T) {
 				t.Parallel()
 				n := proc.NewNode(t, "node1", "--log-store", "segments")
@@ -106,7 +103,7 @@ func recordTiered(t *testing.T) {
 	proc.Must(t, os.RemoveAll(n.Dir))
 	runCLI(t, *by, "restore", file, "--node-id", n.ID, "--data-dir", n.Dir, "--log-store", "segments")
 
-	n.Start(allCold...).WaitReady(proc.Timeout)
+	n.Start(everythingCold...).WaitReady(proc.Timeout)
 	do := func(lines []string) {
 		for _, line := range lines {
 			n.MustDo(words(line)...)

@@ -18,7 +18,7 @@ func TestSamplesWithoutATimeAreAllKept(t *testing.T) {
 	var nodes []*proc.Node
 	for i := range 3 {
 		n := proc.NewNode(t, fmt.Sprint("node", i+1), "--follower-mode", "forward")
-		n.Flags = append(n.Flags, "--raft-advertise", startDelayProxy(t, n.Raft, 80*time.Millisecond).ln.Addr().String())
+		n.Flags = append(n.Flags, "--raft-advertise", startDelayProxy(t, n.Raft, 80*time.Millisecond))
 		nodes = append(nodes, n)
 	}
 	c := proc.StartClusterOf(t, nodes...)
