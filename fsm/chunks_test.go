@@ -65,7 +65,7 @@ func TestChunks(t *testing.T) {
 		}
 		b.Apply(at, decoded, nil)
 		restored := New()
-		if err := restored.Restore(bytes.NewReader(snapshotOf(t, b))); err != nil {
+		if err := restored.Restore(bytes.NewReader(stream(t, b))); err != nil {
 			t.Fatal(err)
 		}
 		if b = restored; a.Digest() != b.Digest() {
@@ -125,17 +125,6 @@ func TestChunkedValue(t *testing.T) {
 	if got := ask(t, a, "GETRANGE", "copy", "65530", "65540"); got != "$11\r\n01234567890\r\n" {
 		t.Errorf("GETRANGE of the copy = %q", got)
 	}
-}
-
-func snapshotOf(t *testing.T, m *Machine) []byte {
-	t.Helper()
-	var buf bytes.Buffer
-	s := m.Snapshot()
-	defer s.Release()
-	if _, err := s.WriteTo(&buf); err != nil {
-		t.Fatal(err)
-	}
-	return buf.Bytes()
 }
 
 // ask runs a read.
@@ -215,7 +204,7 @@ func TestSnapshotOfChunksIgnoresLaterWrites(t *testing.T) {
 	c := chunk.Split(&entry.Proposal{Commands: []entry.Command{set}}, 1, feature.Chunks)
 	first := c.Next(200_000)
 	apply(first.Proposal())
-	want := snapshotOf(t, m)
+	want := stream(t, m)
 	snap := m.Snapshot()
 	defer snap.Release()
 

@@ -26,7 +26,7 @@ func TestCompactChangesNoState(t *testing.T) {
 		t.Errorf("freed %d bytes, want at least %d", total, want)
 	}
 	write(1500, 2500)
-	if !bytes.Equal(snapshotOf(t, r.m), snapshotOf(t, plain.m)) || r.m.Bytes() != plain.m.Bytes() {
+	if !bytes.Equal(stream(t, r.m), stream(t, plain.m)) || r.m.Bytes() != plain.m.Bytes() {
 		t.Error("the state differs from that of a replica that has not compacted")
 	}
 }

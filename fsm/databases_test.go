@@ -120,14 +120,8 @@ func TestHighDatabasesAreCheap(t *testing.T) {
 	r.system(setDatabases(MaxDatabases))
 	r.doIn(BaseDatabases, "SET k v")
 	size := len(stream(t, r.m))
-	heap := func() int64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc)
-	}
 	const used = 1000
-	before := heap()
+	before := heapInUse()
 	for db := range used {
 		r.doIn(MaxDatabases-1-db, "GET k", "DEL k")
 	}
@@ -137,7 +131,7 @@ func TestHighDatabasesAreCheap(t *testing.T) {
 	for db := range used {
 		r.doIn(MaxDatabases-1-db, "SET k v")
 	}
-	if each := (heap() - before) / used; each > 8<<10 {
+	if each := (heapInUse() - before) / used; each > 8<<10 {
 		t.Errorf("a database with one key takes %d bytes", each)
 	}
 	runtime.KeepAlive(r)

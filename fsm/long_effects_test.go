@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"encoding/binary"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -27,11 +26,7 @@ func TestLongEffectsAreStreamed(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			allocated := func(r *rig) int {
-				var before, after runtime.MemStats
-				runtime.ReadMemStats(&before)
-				r.want(tt.name, r.apply(entry.Proposal{Commands: []entry.Command{{Args: tt.args}}})[0], "+OK")
-				runtime.ReadMemStats(&after)
-				return int(after.TotalAlloc - before.TotalAlloc)
+				return allocatedBy(func() { r.want(tt.name, r.apply(entry.Proposal{Commands: []entry.Command{{Args: tt.args}}})[0], "+OK") }, 1)
 			}
 			r, unrecorded, copied := newRig(t), newRig(t), newRig(t)
 			r.m.EnableBacklog(1 << 20)

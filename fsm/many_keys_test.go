@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"runtime"
 	"slices"
 	"strconv"
 	"testing"
@@ -20,11 +19,7 @@ func TestCommandWithManyKeys(t *testing.T) {
 		mset = append(mset, []byte(keys[i]), []byte("v"))
 	}
 	allocated := func(r *rig) int {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		r.want("MSET", r.apply(entry.Proposal{Commands: []entry.Command{{Args: mset}}})[0], "+OK")
-		runtime.ReadMemStats(&after)
-		return int(after.TotalAlloc - before.TotalAlloc)
+		return allocatedBy(func() { r.want("MSET", r.apply(entry.Proposal{Commands: []entry.Command{{Args: mset}}})[0], "+OK") }, 1)
 	}
 	r := newRig(t)
 	r.m.EnableBacklog(1 << 20)

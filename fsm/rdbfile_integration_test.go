@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -133,11 +132,7 @@ func TestRDBIsStreamed(t *testing.T) {
 	s := r.m.Snapshot()
 	defer s.Release()
 
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	_, _ = plainRDB(s, rdbfile.All).WriteTo(io.Discard)
-	runtime.ReadMemStats(&after)
-	if took := after.TotalAlloc - before.TotalAlloc; took > 1<<20 {
+	if took := allocatedBy(func() { _, _ = plainRDB(s, rdbfile.All).WriteTo(io.Discard) }, 1); took > 1<<20 {
 		t.Errorf("a file of %d bytes took %d of memory", len(want), took)
 	}
 

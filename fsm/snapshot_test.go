@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -198,11 +197,7 @@ func TestWritesDuringSnapshotCopyNoPages(t *testing.T) {
 	r := newRig(t)
 	fill(t, r, keys)
 	allocated := func() int {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		fill(t, r, writes)
-		runtime.ReadMemStats(&after)
-		return int(after.TotalAlloc - before.TotalAlloc)
+		return allocatedBy(func() { fill(t, r, writes) }, 1)
 	}
 	alone := allocated()
 	defer r.m.Snapshot().Release()

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -97,20 +96,14 @@ func TestBytesPerSample(t *testing.T) {
 
 func TestBytesPerSeries(t *testing.T) {
 	const n = 20_000
-	heap := func() int64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc)
-	}
 	r := newRig(t)
 	for i := range n {
 		r.do(fmt.Sprintf("TS.ADD series:%012d * 1", i))
 	}
 	counted, inPages := r.m.Bytes()/n, r.m.keys.Footprint().Bytes/n
-	with := heap()
+	with := heapInUse()
 	r.do("FLUSHALL")
-	t.Logf("%d bytes counted, %d in pages, %d in the heap", counted, inPages, (with-heap())/n)
+	t.Logf("%d bytes counted, %d in pages, %d in the heap", counted, inPages, (with-heapInUse())/n)
 	if max(counted, inPages) >= 400 {
 		t.Errorf("a series of one sample takes %d bytes", max(counted, inPages))
 	}

@@ -139,9 +139,7 @@ func (p *undoPair) hold() (unchanged func()) {
 func streamOf(t *testing.T, s *keyspace.Space) []byte {
 	m := New()
 	m.keys = s
-	snap := m.Snapshot()
-	defer snap.Release()
-	return written(t, snap)
+	return stream(t, m)
 }
 
 func written(t *testing.T, s *Snapshot) []byte {

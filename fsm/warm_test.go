@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -33,11 +32,7 @@ func TestWarmingAPipelineTakesBoundedMemory(t *testing.T) {
 			"proposer": func() *ColdHold { return r.m.Warm(slices.Values([]*entry.Proposal{&p})) },
 			"writer":   func() *ColdHold { return r.m.warmEntry([]entry.Proposal{p}) },
 		} {
-			var before, after runtime.MemStats
-			runtime.ReadMemStats(&before)
-			warm().Release()
-			runtime.ReadMemStats(&after)
-			if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 40<<20 {
+			if allocated := allocatedBy(func() { warm().Release() }, 1); allocated > 40<<20 {
 				t.Errorf("%.20s: the %s allocated %d MiB", line, name, allocated>>20)
 			}
 		}
