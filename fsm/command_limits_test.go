@@ -47,7 +47,7 @@ func (r *rig) wantLimit(args [][]byte, want string) {
 // Each fixed limit of a command lets large work pass, and rejects larger work before any write.
 func TestCommandLimits(t *testing.T) {
 	r := newRig(t)
-	r.do(numbered("GEOADD geo", "1 1 m#", 6000), "GEOADD few 1 1 m", "SADD set m", "HSET hash f v", "XADD stream 1 f v",
+	r.do(numbered("GEOADD geo", "1 1 m#", 5001), "GEOADD few 1 1 m", "SADD set m", "HSET hash f v", "XADD stream 1 f v",
 		numbered("RPUSH fits", "w", 512), numbered("RPUSH exceeds", "w", 513), "HSET w f "+strings.Repeat("w", 1<<20))
 	polygon := func(key string, vertices int) string {
 		return numbered(fmt.Sprint("GEOSEARCHSTORE out ", key, " BYPOLYGON ", vertices, " 0 0 2 0 2 2"), "0 2", vertices-3)
@@ -55,8 +55,8 @@ func TestCommandLimits(t *testing.T) {
 	name := strings.Repeat("i", 65536)
 	const longReply, longName = "-" + string(resp.ErrReplyTooLong), "-" + string(resp.ErrIdmpTooLong)
 	for _, tt := range []struct{ passes, fails, want string }{
-		{polygon("few", 100_000), polygon("few", 100_001), "-ERR BYPOLYGON accepts"},
-		{polygon("geo", 5000), polygon("geo", 100_000), "-ERR BYPOLYGON is limited"},
+		{polygon("few", 100_000), polygon("few", 100_001), "-ERR BYPOLYGON accepts at most"},
+		{polygon("geo", 6000), polygon("geo", 100_000), "-ERR BYPOLYGON is limited to"},
 		{"SORT fits BY *->f ALPHA STORE out", "SORT exceeds BY *->f ALPHA STORE out", "-ERR the values to sort by"},
 		{"XADD stream IDMP p " + name + " * f v", "XADD new IDMP p i" + name + " * f v", longName},
 		{"XIDMPRECORD stream q " + name + " 1", "XIDMPRECORD stream q i" + name + " 1", longName},

@@ -81,14 +81,3 @@ func TestScriptsMayConvertCursors(t *testing.T) {
 		}
 	}
 }
-
-func TestPolygonLimits(t *testing.T) {
-	r := newRig(t)
-	r.eval("for i = 1, 5001 do redis.call('geoadd', 'g', 1, 1, i) end")
-	for vertices, want := range map[int]string{100_000: "-ERR BYPOLYGON is limited to", 100_001: "-ERR BYPOLYGON accepts at most"} {
-		line := fmt.Sprintf("GEOSEARCHSTORE d g BYPOLYGON %d 0 0 0 5%s", vertices, strings.Repeat(" 5 0", vertices-2))
-		if got := r.run(strings.Fields(line)...); !strings.HasPrefix(got, want) {
-			t.Errorf("%d vertices: got %.80q, want %q", vertices, got, want)
-		}
-	}
-}

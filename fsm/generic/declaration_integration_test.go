@@ -52,7 +52,7 @@ func TestCommandInfoSameAsRedis(t *testing.T) {
 // TestNewerCommandInfo compares COMMAND INFO with the server that introduced or changed a command.
 func TestNewerCommandInfo(t *testing.T) {
 	for ref, names := range map[*realredis.Reference][]string{
-		realredis.Redis8:  {"DELEX", "DIGEST", "INCREX", "MSETEX", "SCAN", "SET"},
+		realredis.Redis8:  {"DELEX", "DIGEST", "HGETDEL", "HGETEX", "HSETEX", "INCREX", "MSETEX", "SCAN", "SET"},
 		realredis.Valkey9: {"DELIFEQ"},
 	} {
 		real := cmdtest.NewRedis(t, ref.Run(t).Client(t))

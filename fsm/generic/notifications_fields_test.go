@@ -11,8 +11,6 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/support/cmdtest"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 	"github.com/raftkv/raftkv/tests/support/tier"
@@ -94,19 +92,6 @@ func TestSameAsRedis8FieldsRandom(t *testing.T) {
 			if got, want := ourTwin.Do(args...), twin.Do(args...); !bytes.Equal(got, want) {
 				t.Fatalf("step %d, %q\n got %q\nwant %q", step, args, got, want)
 			}
-		}
-	}
-}
-
-func TestCommandInfoSameAsRedis8(t *testing.T) {
-	real := cmdtest.NewRedis(t, realredis.Redis8.Run(t).Client(t))
-	for _, name := range []string{"HGETDEL", "HGETEX", "HSETEX"} {
-		c, _ := cmdtest.NewStore(2).Table.Get([]byte(name))
-		var w resp.Writer
-		w.Array(1)
-		spec.WriteInfo(&w, &c.Command)
-		if got, want := w.Bytes(), real.Do("COMMAND", "INFO", name); !bytes.Equal(got, want) {
-			t.Errorf("%s\n got %q\nwant %q", name, got, want)
 		}
 	}
 }
