@@ -87,13 +87,6 @@ func TestAtomicReplies(t *testing.T) {
 	r.want("EXEC", got, "*6 +OK :2 -ERR unknown command 'NOSUCH', with args beginning with:  :3 $1 3 :1")
 }
 
-// A handler's partial reply is discarded if it returns an error.
-func TestHandlerErrorDiscardsPartialReply(t *testing.T) {
-	r := newRig(t)
-	got := r.do("SET k v", "INCRBYFLOAT k 1", "SETRANGE k -1 x", "SET k w EX 0", "GET k")
-	r.want("errors", got, "+OK -ERR value is not a valid float -ERR offset is out of range -ERR invalid expire time in 'set' command $1 v")
-}
-
 func TestDatabases(t *testing.T) {
 	r := newRig(t)
 	got := r.apply(

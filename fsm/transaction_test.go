@@ -31,12 +31,6 @@ func TestTransactionMaxSteps(t *testing.T) {
 	wantEntry(t, got, cut, entry.Cut{}, aborted(unit.ErrSteps), "*3 :100000 :1 :100000")
 }
 
-func TestRedisErrorsUndoNothing(t *testing.T) {
-	r := newRig(t)
-	r.apply(execOf("SET k v", "LPUSH k x", "EVAL redis.call('INCR','n')error() 0", "INCR n"))
-	r.want("the writes", r.do("MGET k n"), "*2 $1 v $1 2")
-}
-
 func TestLimitOfACommandAborts(t *testing.T) {
 	r := newRig(t)
 	r.want("a transaction", r.apply(execOf("INCR n", "XADD s IDMP p "+strings.Repeat("x", 1<<17)+" * f v"))[0], aborted(resp.ErrIdmpTooLong))

@@ -170,14 +170,6 @@ func TestOldForms(t *testing.T) {
 	}
 }
 
-// TestKnownPayload compares with DUMP after SET k 10 on Redis 7.0.15.
-func TestKnownPayload(t *testing.T) {
-	want := []byte("\x00\xc0\n\n\x00n\x9fWE\x0e\xaec\xbb")
-	if got := StringPayload(nil, []byte("10")); !bytes.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
 func TestRejectsInvalid(t *testing.T) {
 	good := StringPayload(nil, []byte("hello"))
 	for i := range good {

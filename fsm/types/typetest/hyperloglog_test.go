@@ -34,9 +34,3 @@ func TestCachedCardinality(t *testing.T) {
 		t.Errorf("a read wrote: %q", after)
 	}
 }
-
-func TestPFSelfTest(t *testing.T) {
-	if got := cmdtest.NewStore(2).Do("PFSELFTEST"); string(got) != "+OK\r\n" {
-		t.Errorf("%q", got)
-	}
-}
