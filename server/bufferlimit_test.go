@@ -4,6 +4,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 func TestClientBuffersAreBounded(t *testing.T) {
@@ -71,7 +72,9 @@ func TestBurstOfWritersIsSlowed(t *testing.T) {
 					go func() { _, _ = c.conn.Write(set) }() // an error shows as a missing reply
 				}
 				until(t, "a backlog", func() bool { return budget.Used() > limit/3*2 })
-				for range 200 { // small commands pass, while the writers have time to overrun
+				// Small commands pass, while the writers have time to overrun. The server admits one more writer for each
+				// second that the log is held, so a slow machine sends fewer commands.
+				for i, start := 0, time.Now(); i < 200 && time.Since(start) < time.Second; i++ {
 					c := s.dial()
 					c.roundTrip("PING\r\n", "+PONG\r\n")
 					c.conn.Close()
